@@ -43,7 +43,8 @@ interface CommonOptions {
 program
   .name('npm run bench --')
   .addHelpText('afterAll', EXIT_CODE_HELP)
-  // commander itself exits after `--help` or a usage error. Its code for an error is 1, which has another meaning here.
+  // The library `commander` exits after `--help` or a usage error. It would use code 1 for the error, but here that
+  // code means a missed threshold.
   .exitOverride(({ exitCode }) => endProcess(exitCode === 0 ? EXIT_OK : EXIT_NOT_MEASURED));
 
 registerSuite(failoverSuite);

@@ -1,10 +1,6 @@
 /**
  * Starts nodes (this project's server program) as local processes that listen on 127.0.0.1, and writes test data to
  * them. The benchmark suites share these helpers.
- *
- * The nodes that this file starts connect to each other directly. A suite that injects network faults uses the cluster
- * of the chaos lab (the fault-injection package) instead, which puts proxies between the nodes. See
- * `toProcessClusterOptions`.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -174,7 +170,10 @@ export function assertRunning(child: ChildProcess, directory: string): void {
   throw new Error(`a node exited unexpectedly with ${exitStatus}. Its log ends with:\n${getLogTail(log)}`);
 }
 
-/** Converts a build into the options that make the chaos lab's cluster of processes run that build. */
+/**
+ * Converts a build into options for the chaos lab, our fault-injection tool. Suites that inject faults let the lab
+ * start their nodes.
+ */
 export function toProcessClusterOptions(
   build: NodeBuild,
 ): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> {

@@ -6,8 +6,7 @@
  * The parts for building a cluster of containers are exported by docker.ts, as `aethel-chaos/docker`.
  */
 
-// Targets. A target describes a system under test. This group also contains the functions that run a target, among them
-// `main`, which implements the lab's whole command line.
+// Targets, and the functions that run them. `main` implements the lab's whole command line.
 export { main } from './cli/main.ts';
 export {
   LimitExceededError,

@@ -99,9 +99,8 @@ export class LatticeClient {
     } catch (error) {
       if (isKeyNotFoundError(error)) return null;
 
-      // An earlier attempt may have lost its response, and the retry then finds the key missing. A plain delete has
-      // reached its goal in that case. Any other delete has an unknown outcome: its condition may not have been met, or
-      // fewer than `w` members may have stored it.
+      // If an attempt deletes the key but its response is lost, the retry finds no key. For a plain delete, that is a
+      // success. With a condition or with `w` above 1, the outcome stays unknown.
       const isPlainDelete = !isConditional(options) && (options.w ?? 1) === 1;
       const hasRetryFoundNoKey = error instanceof UnknownOutcomeError && isKeyNotFoundError(error.cause);
       if (isPlainDelete && hasRetryFoundNoKey) return null;
@@ -144,7 +143,8 @@ export class LatticeClient {
     let continueAfterKey: string | null = null;
 
     do {
-      // A session token arrives with the headers, but only the body shows the keys to which the token belongs.
+      // The response's headers carry a new session token. It is held here until the body has named the deleted keys,
+      // because the session stores tokens by key.
       const sessionTokens: string[] = [];
       const onSessionToken = (token: string): void => {
         sessionTokens.push(token);

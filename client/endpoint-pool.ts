@@ -1,9 +1,10 @@
 /**
- * Performs a call of the client on a cluster, with as many attempts at as many endpoints as it takes. ./endpoint.ts
- * sends each attempt, and ./retry-state.ts decides where the next attempt goes.
+ * Sends a client's call to a cluster, and retries it at other endpoints (node URLs) if necessary. ./endpoint.ts sends
+ * each attempt, and ./retry-state.ts decides where the next attempt goes.
  *
- * A node is "cut off" if it cannot reach any other member of its cluster, so that its data may be outdated. When a call
- * meets such a node, it searches the other endpoints for a connected node before it settles for a cut-off node.
+ * A node is "cut off" if it cannot reach any other member of its cluster, so its data may be outdated. When a call
+ * meets such a node, it starts a "search": it tries the other endpoints to find a connected node. It accepts a cut-off
+ * node only if the search fails.
  *
  * Each attempt of a write has a deadline, after which a node refuses to apply it. If an attempt gets no response, the
  * call does not end before that deadline. Otherwise a frozen node could apply the attempt later, and overwrite a value
@@ -20,22 +21,18 @@ export interface CallRequest extends EndpointRequest, Pick<RetryOptions, 'kind' 
 
 export const DEFAULT_CALL_TIMEOUT_MS = 30_000;
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 10_000;
-/**
- * How long a node has to begin a write. A call whose response is lost waits for this deadline before it ends. If a node
- * misses the deadline, the call's later attempts use their whole timeout as the deadline.
- */
+/** How long a node has to begin a write. It is short, because a call whose response is lost must wait this long. */
 const WRITE_DEADLINE_MS = 2_000;
 /**
- * During a search, each new endpoint first gets a probe, a harmless request with this timeout. The client may be cut
- * off together with its node, so the other endpoints may not respond. A write that was sent to them without a probe
- * would have an unknown outcome.
+ * During a search, the client sends a probe (a harmless request) to each new endpoint before the real request. The
+ * endpoint may well be unreachable, and a write that timed out there would have an unknown outcome.
  */
 const PROBE_TIMEOUT_MS = 1_000;
 /** With less time than this left, a call ends its search at the next endpoint that times out. */
 const MIN_SEARCH_TIME_MS = 2 * PROBE_TIMEOUT_MS;
 /**
- * After a search has found only cut-off nodes, there is a cooldown, during which calls accept such nodes without a
- * search. It lasts this long, plus the search's duration multiplied by the factor below. Both values are guesses.
+ * After a failed search, calls accept cut-off nodes without searching for a while. This cooldown lasts for
+ * `SEARCH_COOLDOWN_MS + SEARCH_COOLDOWN_FACTOR * search duration`. Both values are guesses.
  */
 const SEARCH_COOLDOWN_MS = 3_000;
 const SEARCH_COOLDOWN_FACTOR = 4;
@@ -68,7 +65,7 @@ export class EndpointPool {
    * Sends a request, and retries it until it succeeds, it is refused, or the call's time is up.
    *
    * @throws LatticeError if the call fails.
-   * @throws The error of the option `token` if that is a function, or the reason of the request's signal.
+   * @throws The abort reason if the request's signal is aborted, or any error that the `token` callback throws.
    */
   async call(request: CallRequest): Promise<NodeResponse> {
     const {
@@ -91,17 +88,18 @@ export class EndpointPool {
       // Each iteration makes one attempt. The loop ends with a response, or throws if no further attempt is possible.
       for (let attemptCount = 1; ; attemptCount += 1) {
         const endpoint = this.#endpoints[endpointIndex] as Endpoint;
-        const needsProbe = retryState.isSearching && !retryState.hasTriedEndpoint(endpointIndex);
+        const needsProbe = retryState.isSearchingForContact && !retryState.hasTriedEndpoint(endpointIndex);
         const probeTimeoutMs = Math.min(PROBE_TIMEOUT_MS, attemptTimeoutMs);
         const probeFailure = needsProbe ? await endpoint.probe(probeTimeoutMs, signal) : null;
 
         // Send the attempt, unless the probe has failed.
         const timeoutMs = Math.min(attemptTimeoutMs + waitMs, Math.max(getRemainingMs(), 1));
+        // If a node has missed the short deadline (the error `too-late`), later attempts allow their whole timeout.
         const hasMissedDeadline = retryState.hasSeenProblem('too-late');
-        const writeDeadlineMs = hasMissedDeadline ? timeoutMs : Math.min(timeoutMs, WRITE_DEADLINE_MS);
-        const writeDeadline = performance.now() + writeDeadlineMs;
+        const timeToBeginWriteMs = hasMissedDeadline ? timeoutMs : Math.min(timeoutMs, WRITE_DEADLINE_MS);
+        const writeDeadline = performance.now() + timeToBeginWriteMs;
         const attempt = { ...request, headers: { ...request.headers, ...retryState.headers } };
-        const result = probeFailure ?? (await endpoint.send(attempt, timeoutMs, writeDeadlineMs));
+        const result = probeFailure ?? (await endpoint.send(attempt, timeoutMs, timeToBeginWriteMs));
 
         if (!('failure' in result)) {
           this.#updateSearchCooldown(result.isCutOff, retryState, startedAt);
@@ -114,17 +112,18 @@ export class EndpointPool {
         if (isWrite && result.failure === 'unknown') lostWriteDeadline = writeDeadline;
 
         // Choose the next endpoint. There is no delay during a search, or during the first pass over the endpoints.
-        const wasSearching = retryState.isSearching;
+        const wasSearching = retryState.isSearchingForContact;
         const isShortOfTime = getRemainingMs() < MIN_SEARCH_TIME_MS;
         const nextIndex = retryState.chooseNextEndpoint(endpointIndex, result, isShortOfTime);
         const isFirstPass = nextIndex !== endpointIndex && attemptCount < endpointCount;
-        const needsDelay = !wasSearching && !retryState.isSearching && !isFirstPass;
+        const needsDelay = !wasSearching && !retryState.isSearchingForContact && !isFirstPass;
         const delayMs = needsDelay ? computeRetryDelayMs(delayCount) : 0;
         if (needsDelay) delayCount += 1;
 
         // A concurrent call may already have changed the preferred endpoint, and its choice is then kept.
         const isPreferredEndpoint = this.#preferredIndex === endpointIndex;
         if (nextIndex === 'nowhere' || delayMs >= getRemainingMs()) {
+          // The call gives up. Later calls start at another endpoint, unless this one did respond with a refusal.
           if (isPreferredEndpoint && !isRefused) this.preferNextEndpoint();
           throw retryState.createError(result);
         }

@@ -97,14 +97,14 @@ export class Endpoint {
   }
 
   /**
-   * Tests whether the endpoint is responsive, without risking a write whose outcome would be unknown.
+   * Tests with a harmless GET whether the endpoint responds. A write that timed out would have an unknown outcome.
    *
    * @returns A failure if the test times out. Returns null for any other result, including an error.
    */
   async probe(timeoutMs: number, signal?: AbortSignal): Promise<FailedAttempt | null> {
     const result = await this.send({ path: '/health', signal }, timeoutMs, timeoutMs);
     const hasTimedOut = 'failure' in result && result.hasTimedOut === true;
-    // `not done` means that the caller's request has had no effect, so it can safely go to another endpoint.
+    // `not done` tells the caller that no write has happened, so it can safely try another endpoint.
     return hasTimedOut ? { ...result, failure: 'not done' } : null;
   }
 

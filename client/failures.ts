@@ -8,7 +8,8 @@ export interface FailedAttempt {
   /**
    * The class of the failure.
    *
-   * - `refused`: A node has reported that the request is invalid, or that too few members have acknowledged it.
+   * - `refused`: A node has reported a definite outcome, so the call is not retried. Either the request is invalid, or
+   *   it is a write that was applied but that too few members have acknowledged.
    * - `not done`: A node has reported that it did nothing, or the node could not be reached.
    * - `unusable`: Nothing was done, and a retry at this endpoint will not help, because TLS failed or a proxy rejected
    *   the request.
@@ -24,10 +25,7 @@ export interface FailedAttempt {
 
 /** The field `type` of every error response from a node begins with this prefix. */
 export const PROBLEM_TYPE_PREFIX = 'urn:aethel:problem:';
-/**
- * These types of error response mean that the node did nothing. Other responses express that with the field
- * `"accepted": false`, but these lack the field.
- */
+/** These types of error response mean that the node did nothing, even without the field `"accepted": false`. */
 const NOT_DONE_PROBLEM_TYPES: ReadonlySet<string> = new Set(
   ['starting', 'catching-up', 'unavailable', 'healing', 'unknown-host', 'request-timeout'].map(
     (name) => PROBLEM_TYPE_PREFIX + name,
@@ -71,6 +69,8 @@ export function classifyErrorResponse(
   // write, but too few members have acknowledged it. A server error without that field leaves the outcome unknown.
   if (NOT_DONE_PROBLEM_TYPES.has(error.type) || body['accepted'] === false)
     return { failure: 'not done', error };
+
+  // An applied write also counts as `refused`, because its outcome is known and it must not be retried.
   const isOutcomeKnown = status < 500 || body['accepted'] === true;
   return { failure: isOutcomeKnown ? 'refused' : 'unknown', error };
 }

@@ -8,7 +8,7 @@ export interface ClientOptions {
   readonly endpoints: string | readonly string[];
   /** The bearer token for the API, or a function that returns the current token. */
   readonly token?: string | (() => string | Promise<string>);
-  /** The timeout of one attempt, in ms. A write's `timeoutMs` is added to it. The default is 10,000. */
+  /** The timeout of one attempt, in ms. The default is 10,000. For a write, `WriteOptions.timeoutMs` is added. */
   readonly tryMs?: number;
   /** The timeout of a whole call, including all of its retries, in ms. The default is 30,000. */
   readonly callMs?: number;
@@ -23,8 +23,8 @@ export interface ClientOptions {
    */
   readonly sessionMs?: number;
   /**
-   * Whether a call fails if every node that responds is cut off from the rest of its cluster. The default is false,
-   * which means that the client then uses such a node.
+   * Decides what happens if the client can reach only nodes that are cut off from the rest of their cluster. If true,
+   * the call fails. If false (the default), the client uses such a node.
    */
   readonly requireContact?: boolean;
   /** A replacement for the global `fetch`, for example to use a proxy or custom certificates. */

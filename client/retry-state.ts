@@ -53,8 +53,8 @@ export class RetryState {
   #unknownOutcomeError: LatticeError | null = null;
   #attemptsAtCurrentEndpoint = 0;
   /**
-   * How many steps the search has taken since the requirements last changed. A step is usually a move to the next
-   * endpoint.
+   * How many steps the search has taken since the requirements last changed. A step is a move to the next endpoint, or
+   * a retry of a conditional write that must stay at its endpoint.
    */
   #searchStepCount = 0;
 
@@ -72,7 +72,7 @@ export class RetryState {
   }
 
   /** Whether the call has met a cut-off node, and is looking for a connected node. Such retries need no delay. */
-  get isSearching(): boolean {
+  get isSearchingForContact(): boolean {
     return this.hasSeenProblem('cut-off') && this.#contactRequirement === 'preferred';
   }
 
@@ -102,8 +102,10 @@ export class RetryState {
       attempt.error.type === `${PROBLEM_TYPE_PREFIX}too-late` && !this.hasSeenProblem('too-late');
     this.#recordFailure(endpointIndex, attempt);
 
-    // `refused` means that a node has rejected the request for good, or that too few members have acknowledged it.
-    // `unusable` means that retries at that endpoint cannot help, for example because TLS fails.
+    // The kinds of failure that matter here:
+    // - `refused`: a node has rejected the request for good, or too few members have acknowledged it.
+    // - `unusable`: retries at that endpoint cannot help, for example because TLS fails.
+    // - `unknown`: the node may or may not have applied the request.
     const lastFailures = [...this.#lastFailureByEndpoint.values()];
     const unusableCount = lastFailures.filter(({ failure }) => failure === 'unusable').length;
     if (attempt.failure === 'refused' || unusableCount === endpointCount) return 'nowhere';
@@ -115,10 +117,11 @@ export class RetryState {
     // seen the first attempt.
     const mayBeApplied = this.#unknownOutcomeError !== null;
     if (mayBeApplied && kind === 'conditional') {
-      // This call cannot search at other endpoints. It still counts its steps, so that it stops requiring contact in
-      // the end.
+      // The call cannot search other endpoints for a node that is in contact with a member. Its retries here count as
+      // the search instead. After as many retries as a search is guaranteed, a call that only prefers contact stops
+      // asking for it.
       this.#searchStepCount += 1;
-      if (this.#searchStepCount >= MIN_SEARCH_ATTEMPTS && this.isSearching)
+      if (this.#searchStepCount >= MIN_SEARCH_ATTEMPTS && this.isSearchingForContact)
         this.#contactRequirement = 'optional';
       return endpointIndex;
     }
@@ -138,7 +141,7 @@ export class RetryState {
     const hasAnyTimeout = lastFailures.some((failure) => failure.hasTimedOut === true);
     const maxSearchSteps = hasAnyTimeout ? endpointCount : Math.max(endpointCount, MIN_SEARCH_ATTEMPTS);
     const isSearchComplete = this.#searchStepCount >= maxSearchSteps;
-    const mustAbandonSearch = isShortOfTime && hasTimedOut && this.isSearching;
+    const mustAbandonSearch = isShortOfTime && hasTimedOut && this.isSearchingForContact;
     return isSearchComplete || mustAbandonSearch ? this.#relaxRequirements(followingIndex) : followingIndex;
   }
 
@@ -147,8 +150,8 @@ export class RetryState {
    * and its message lists the last failure at each endpoint.
    */
   createError(lastAttempt: FailedAttempt): LatticeError {
-    // The error of a refusal is returned unchanged, unless an earlier attempt has left the outcome unknown. A refusal
-    // with `accepted: true` settles that outcome: the write is stored, and merely has too few acknowledgements.
+    // A refusal is returned unchanged if the outcome of the call is known. `accepted: true` means that the write is
+    // stored but has too few acknowledgements, so the outcome is known even after an `unknown` failure.
     const isRefused = lastAttempt.failure === 'refused';
     const isOutcomeKnown =
       this.#unknownOutcomeError === null || lastAttempt.error.problem['accepted'] === true;
@@ -166,14 +169,15 @@ export class RetryState {
     const firstNodeError = errors.find((error) => error.type !== '');
     const mainError = sessionError ?? firstNodeError ?? lastAttempt.error;
 
+    // An error with an unknown outcome comes first, if there is one. The set below removes all duplicates.
     const errorsByImportance = [this.#unknownOutcomeError ?? mainError, mainError, ...errors];
     const distinctMessages = new Set(errorsByImportance.map((error) => error.message));
     const message = [...distinctMessages].join('; ');
     if (this.#unknownOutcomeError === null)
       return new LatticeError(message, mainError.status, mainError.problem, { cause: mainError.cause });
 
-    // The status is 0 even if a retry got a 412 (precondition failed). The lost attempt itself may have caused that
-    // 412, so it must not make the caller's retry loop apply the write again.
+    // The status is always 0. For example, the first attempt may have succeeded unnoticed, so that its retry got a 412
+    // (precondition failed). A caller that saw this 412 would apply the write a second time.
     return new UnknownOutcomeError(
       'The write may or may not have been applied. Read the affected ' +
         `keys before you repeat the write. Cause: ${message}`,
@@ -209,13 +213,14 @@ export class RetryState {
       return this.#findEndpointWithProblem('behind-session') ?? followingIndex;
     }
 
-    if (this.isSearching) {
+    if (this.isSearchingForContact) {
       this.#contactRequirement = 'optional';
       this.#searchStepCount = 0;
       return this.#findEndpointWithProblem('cut-off') ?? followingIndex;
     }
 
-    // A watch has its own loop for reconnecting, so its call gives up here.
+    // No requirement can be dropped. The call fails if the nodes lack its earlier writes. A watch's attempt to connect
+    // also fails here, because watch.ts has its own loop that connects again. All other calls keep trying.
     return isBlockedBySession || kind === 'watch' ? 'nowhere' : followingIndex;
   }
 

@@ -40,7 +40,8 @@ export class Session {
   recordWrite(keys: readonly string[], token: string, sentAt: number): void {
     const completedAt = performance.now();
     for (const key of keys) {
-      // This write may not have replaced a write that completed after this write began, so both tokens are kept.
+      // If two writes of a key overlapped in time, it is unknown which one replaced the other. Both tokens are then
+      // kept.
       const previousWrite = this.#writesByKey.get(key);
       const isConcurrent = previousWrite !== undefined && previousWrite.completedAt > sentAt;
       const keyToken = isConcurrent ? mergeTokens([previousWrite.token, token]) : token;
@@ -70,7 +71,7 @@ export class Session {
     return this.getTokenForKeys(writtenKeys.filter(isInRange));
   }
 
-  /** Removes the oldest writes for as long as they have expired, or as there are too many. */
+  /** Removes the expired writes, and then the oldest writes beyond `MAX_KEYS`. */
   #evictOldWrites(): void {
     for (const [key, { completedAt }] of this.#writesByKey) {
       const hasRoom = this.#writesByKey.size <= MAX_KEYS;

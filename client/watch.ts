@@ -1,5 +1,5 @@
 /**
- * Implements `LatticeClient.watchChanges`, which streams the changes of keys from a node. The watch reconnects when its
+ * Implements `LatticeClient.watch`, which streams the changes of keys from a node. The watch reconnects when its
  * connection is lost, or when its node is cut off (cannot reach any other member of its cluster). If reconnecting does
  * not help, the watch yields a `stale` event, and later a `resumed` event when changes arrive again.
  */

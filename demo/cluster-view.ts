@@ -56,9 +56,7 @@ export interface NodeView {
   readonly lastSwitch: ModeSwitch | null;
   /** The node's recent roots, oldest first and ending with the current root. There are at most `MAX_RECENT_ROOTS`. */
   readonly roots: readonly ObservedRoot[];
-  /**
-   * How often the node's root has changed since the node was first observed, counted by the origin of the new records.
-   */
+  /** How often the node's root has changed, counted by how the new records arrived, such as by a write or by gossip. */
   readonly arrivals: Readonly<Record<RecordOrigin, number>>;
   readonly writes: WriteCount;
   /** The sequence number of the newest event from the node's current process, or null if there is none yet. */
@@ -117,7 +115,7 @@ export interface ClusterView {
 
 /** Something that the observer has learned. `at` is the time of the event, and `node` is the name of a node. */
 export type ViewEvent = { readonly at: number } &
-  /** Adds a node to the view, or changes the URL of a known node. */
+  /** The first type, `node`, adds a node to the view, or changes the URL of a known node. */
   (
     | { readonly type: 'node'; readonly node: string; readonly url: string }
     /** The node has sent its full status. */
@@ -255,14 +253,11 @@ function summarizeLinks(links: readonly LinkView[]): Pick<NodeStatus, 'links' | 
   };
 }
 
-/**
- * Applies an event that changes the node's mode or one of its links, and ignores all other events. The mode and the
- * links are both updated from events, because the page could otherwise show a mode that contradicts the links.
- */
+/** Applies an event that changes the node's mode or one of its links, and ignores all other events. */
 function applyModeOrLinkChange(status: NodeStatus, event: LatticeEvent): NodeStatus {
   if (event.type === 'mode') return { ...status, mode: event.to };
   if (event.type === 'forced') return { ...status, forcedMode: event.mode };
-  // An event `peer` reports the new state of the link to one peer on one lung.
+  // A `peer` event reports the new state of the link to one peer on one lung.
   if (event.type !== 'peer') return status;
 
   const isKnownPeer = status.links.some((link) => link.peerId === event.peer);

@@ -30,7 +30,7 @@ interface ActionDefinition {
   /**
    * Performs the action on one node. If the step names several nodes, the calls for them run concurrently.
    *
-   * @param hold Resolves when the step's duration has passed and the steps nested in it have ended.
+   * @param hold A function that waits until the step's duration has passed and the steps nested in it have ended.
    */
   perform(
     context: GateContext,

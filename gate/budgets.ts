@@ -16,7 +16,7 @@ export const BUDGETS_MS = {
   failover: 1_500,
   /** The time until a new write is readable on the other nodes, whatever happens to one of the two lungs. */
   writeVisibility: 1_000,
-  /** The time from the end of a cut until all nodes use P2P, and a new write of each node is readable on all. */
+  /** The time from the end of a cut until all nodes use P2P again, and new writes reach every node. */
   recovery: 2_000,
   /** The time from the killing of a node until all other nodes consider it gone. */
   failureDetection: 300,
@@ -24,10 +24,7 @@ export const BUDGETS_MS = {
   response: 2_000,
 } as const;
 
-/**
- * Real nodes may take this multiple of a budget. The time in which an overloaded machine gave them no CPU does not
- * count (see ./unstarved-clock.ts).
- */
+/** Real nodes may take this many times as long as a budget allows. */
 const TOLERANCE_FACTOR = 3;
 
 /** The budgets assume this many nodes. More nodes on one machine get proportionally more time. */

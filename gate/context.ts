@@ -49,7 +49,8 @@ export interface GateContext extends RunContext {
 }
 
 /**
- * This is longer than the checkers allow for a response, so that they can tell a slow node from an unresponsive one.
+ * The timeout exceeds the response time that the checkers allow. They can thus tell a slow node from an unresponsive
+ * one.
  */
 const REQUEST_TIMEOUT_MS = 10_000;
 
@@ -78,8 +79,9 @@ function createContext(runContext: RunContext, schedule: Schedule): GateContext 
   const { history, time } = runContext;
   const settings = ScenarioSettings.parse(schedule.settings);
 
-  // Checkers see only the history, so the settings that affect them are recorded there. `stoppedMs` and `absenceMs` are
-  // the times for which a stopped or a silent member still counts towards quorums.
+  // The checkers that evaluate the run see only its history, so the settings that affect them are recorded there. With
+  // small limits, the seed decides how long a stopped member (`stoppedMs`) or a silent member (`absenceMs`) still
+  // counts towards quorums.
   const { stoppedMs, absenceMs } = generateSmallLimits(schedule.seed);
   if (settings.limits === 'small') history.add(LATTICE_EVENTS.limits.createOp({ stoppedMs, absenceMs }));
   const timeLimitFactor = settings['time-limit-factor'];
@@ -97,7 +99,7 @@ function createContext(runContext: RunContext, schedule: Schedule): GateContext 
 
   const nodeNames = cluster.nodes.map(({ name }) => name);
   const reachability = new Reachability(nodeNames, cluster.backend);
-  // This object and the next two follow the run by receiving each new entry (`op`) of the history.
+  // `reachability`, `clock` and `pacer` follow the run by receiving each new entry (`op`) of the history.
   history.addListener((op) => reachability.add(op));
 
   const clock = new UnstarvedClock();

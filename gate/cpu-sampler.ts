@@ -10,7 +10,7 @@ import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 
-/** The interval is well below the shortest time limit of a node. A sample costs about a millisecond of CPU time. */
+/** The interval is well below the shortest time limit that a node must meet. A sample costs about 1 ms of CPU time. */
 const SAMPLE_INTERVAL_MS = 250;
 
 /** A process on the lab's own machine. */
@@ -45,6 +45,7 @@ export function startCpuSampling(
   const stopController = new AbortController();
 
   const takeReading = async (): Promise<CpuReading> => {
+    // If the nodes' times cannot be read, the result is null.
     const clusterTimes = await cluster.readCpuTimes?.().then(
       (nodeTimes) => addProcessTimes(nodeTimes, listExtraProcesses()),
       () => null,

@@ -25,7 +25,7 @@ export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly liftedAt: number;
   /** The time at which the chaos lab verified that the fault was gone. */
   readonly goneAt: number;
-  /** The time of the cluster's first recovery after the fault began. */
+  /** The first time after the fault began at which the lab found the whole cluster healthy again. */
   readonly recoveredAt: number;
   /** This is false if the lab found no evidence that the fault took effect. */
   readonly isProven: boolean;
@@ -67,7 +67,7 @@ export class FaultWindows {
   }
 }
 
-/** Returns whether, at some time in the interval, a fault makes it unknown over which lung the node can be reached. */
+/** Returns whether a fault may have made the node slow or unresponsive at some time in the interval. */
 export function isReachabilityUncertain(
   windows: readonly FaultWindow[],
   node: string,
@@ -86,8 +86,8 @@ export function hasUnprovenFault(windows: readonly FaultWindow[], time: number):
 }
 
 /**
- * Returns whether any node may have restarted in the interval. This matters because a partition leaks after a restart,
- * until the firewall rules have been installed in the node's new network namespace.
+ * Returns whether any node may have restarted in the interval. A restarted node has a new network namespace without
+ * firewall rules, so it can briefly send packets across a partition.
  */
 export function mayAnyNodeHaveRestarted(windows: readonly FaultWindow[], from: number, to: number): boolean {
   return windows.some(
@@ -115,10 +115,10 @@ export function listExcusingFaults(
 }
 
 /**
- * Finds the intervals in which a node could not refill its lost store, because other faults separated it from most
- * members. Until its store is refilled, the node responds with 503 (see docs/how-to/recover.md).
+ * A node that has lost its store must refill it from the other members, and responds with 503 until then (see
+ * docs/how-to/recover.md). This function finds the intervals in which a second fault delayed that refill.
  *
- * @returns Intervals that begin with the loss of the store, and end when one of those other faults is gone.
+ * @returns Intervals that begin with the loss of the store, and end when the second fault is gone.
  */
 export function findRefillDelays(
   windows: readonly FaultWindow[],
@@ -189,7 +189,7 @@ export function isReachable(
   const cuts = activeWindows.filter(
     (window) => cutsLink(window, fromNode, toNode, lung) && window.liftedAt > time,
   );
-  // A stopped or frozen node is certainly silent. A restarting node may respond at any time, so it is no outage here.
+  // A stopped or frozen node certainly does not respond. A restarting node might, so it counts as uncertain below.
   const outages = activeWindows.filter(
     ({ effect, nodes }) => ['stopped', 'frozen'].includes(effect) && nodes.includes(toNode),
   );

@@ -1,4 +1,4 @@
-/** Runs the periodic loops in which the gate's test clients send requests, and defines what those clients depend on. */
+/** Runs the periodic loops in which test clients send requests, and defines what those clients depend on. */
 import type { History, Time } from 'aethel-chaos/plugin';
 import type { Member, OtherCaller } from './member.ts';
 import type { Pacer } from './pacer.ts';

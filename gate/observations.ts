@@ -1,10 +1,10 @@
 /**
- * Defines the events that the gate records in a run's history in addition to the clients' reads and writes, such as
+ * Defines the events that the gate (the project's fault-injection test suite) records in a run's history, such as
  * changes of a node's status and CPU samples. Workloads write these events, and checkers read them. Histories are
  * stored in files, so the names of the events and of their fields must not change.
  *
- * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that carries its data.
- * A root is the Merkle root of a node's records, so two nodes with equal roots have the same data.
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that carries its data. A
+ * root is the Merkle root of a node's records, so two nodes with equal roots have the same data.
  */
 import { z } from 'zod';
 import { defineEvent, defineNodeEvent } from 'aethel-chaos/plugin';
@@ -26,7 +26,7 @@ const FinalEntry = z.strictObject({
   records: createListSchema(
     z.strictObject({ id: RecordVersion, value: ValueLabel, expiry: z.literal(true).optional() }),
   ),
-  /** The entries for this key in the node's listing. A second entry means that the listing wrongly repeated the key. */
+  /** What the node's listing of all keys returned for this key. A second entry is a wrong repetition. */
   listed: z
     .array(ReadResult.extend({ version: RecordVersion }))
     .max(2)
@@ -44,10 +44,7 @@ const Probe = z.strictObject({
   wanted: z.array(StoreKey).max(10).readonly(),
   /** The actual result, or null if the node did not respond. */
   found: LongText.nullable(),
-  /**
-   * Whether this is a control probe, as in a controlled experiment. It does not test the checker's claim, and only
-   * shows that the checker's other probes were able to work.
-   */
+  /** Whether this probe is a control, which only shows that the test setup works. */
   isControl: z.boolean().optional(),
 });
 export type Probe = z.infer<typeof Probe>;
@@ -72,7 +69,10 @@ const TrafficCapture = z.strictObject({
 });
 export type TrafficCapture = z.infer<typeof TrafficCapture>;
 
-/** How much the CPU times of one process grew during a sample. ./cluster/cpu-times.ts explains the fields. */
+/**
+ * The CPU usage of one process during a sample. Its main thread ran for `ranMs`, and waited for a CPU for `waitedMs`.
+ * `usedMs` is the CPU time of all its threads.
+ */
 const CpuUsage = z.strictObject({ ranMs: NonNegativeInt, waitedMs: NonNegativeInt, usedMs: NonNegativeInt });
 
 /** The CPU usage during the interval that ends at the event's time. */
@@ -94,8 +94,8 @@ export type CpuSample = z.infer<typeof CpuSample>;
  */
 export const LATTICE_EVENTS = {
   /**
-   * The nodes run with reduced limits. They stop counting a cleanly stopped peer as a member after `stoppedMs`, and
-   * an unresponsive peer after `absenceMs`.
+   * The run has shortened two timeouts of the nodes. A peer stops counting as a member `stoppedMs` after a clean
+   * shutdown, or after `absenceMs` without a response.
    */
   limits: defineEvent(
     'lattice',
@@ -129,9 +129,9 @@ export const LATTICE_EVENTS = {
   unreachable: definePerNodeEvent('unreachable', LongText),
 
   /**
-   * The node's replication lag has crossed one of a few fixed thresholds. The value is the highest threshold that the
-   * lag now exceeds, in milliseconds, or 0. The lag is how long the node has lacked a write that another node has
-   * acknowledged.
+   * The node's replication lag has crossed one of a few fixed thresholds. The lag is how long the node has lacked a
+   * write that another node has acknowledged. The value is the highest exceeded threshold in milliseconds, or 0 if none
+   * is exceeded.
    */
   behind: definePerNodeEvent('behind', NonNegativeInt),
 
@@ -143,7 +143,7 @@ export const LATTICE_EVENTS = {
 
   probe: definePerNodeEvent('probe', Probe),
 
-  /** One part of the audit that follows each recovery (./audit/workload.ts) has ended. */
+  /** One part of an audit has ended. An audit inspects the cluster after it has recovered from a fault. */
   audit: defineEvent(
     'lattice',
     'audit',
@@ -187,7 +187,7 @@ export const LATTICE_EVENTS = {
       root: MerkleRoot,
       /** The number of keys that the node signed in its backup. */
       size: NonNegativeInt,
-      /** The roots that the node reported in its other responses. */
+      /** The roots that the node reported in responses other than the backup. */
       told: z.array(MerkleRoot).max(10).readonly(),
       /** The number of keys according to each of the node's other listings. */
       counts: z.array(z.number()).max(10).readonly(),

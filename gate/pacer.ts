@@ -1,20 +1,19 @@
 /**
- * Adapts the request rate of the gate's test clients to the load on the machine.
+ * Adapts the request rate of the test clients to the load on the machine.
  *
- * The checkers' time limits assume a load that the machine can carry. At a fixed rate, a small machine would have no
- * CPU time left for a node to catch up after a fault. The clients therefore slow down while any node is constantly
- * busy.
+ * The checkers require that a node recovers from a fault within a time limit. At a fixed request rate, a small machine
+ * might have no CPU time left for that recovery. The clients therefore slow down while any node is constantly busy.
  */
 import type { Op } from 'aethel-chaos/plugin';
 import { LATTICE_EVENTS } from './observations.ts';
 import type { ClientPace } from './settings.ts';
 
-/** A CPU sample covers a period. A node is saturated if it runs or waits for a CPU for this share of that period. */
+/** A node is saturated if it spends at least this share of its time running or waiting for a CPU. */
 const SATURATED_SHARE = 0.9;
 
 /**
- * While a node is saturated, the clients' intervals double within this time. Otherwise they halve within this time. The
- * value is an estimate, and was not measured.
+ * While a node is saturated, the intervals between requests grow, and take this long to double. Otherwise they shrink
+ * at the same rate. The value is an estimate.
  */
 const DOUBLING_TIME_MS = 2_000;
 
@@ -22,7 +21,7 @@ const DOUBLING_TIME_MS = 2_000;
 const MAX_SLOWDOWN = 3;
 
 export class Pacer {
-  /** The intervals that the current scenario has configured. They change if several scenarios share one run. */
+  /** The intervals between requests that the current test scenario has configured. A new scenario may replace them. */
   pace: ClientPace;
   /** The factor by which the configured intervals are currently multiplied. */
   #slowdown = 1;

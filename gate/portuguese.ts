@@ -48,7 +48,7 @@ export const TRANSLATIONS: Translations = {
     'um watch (fluxo de alterações) entrega toda alteração de seu nó',
   'a write that requires several copies (w=) is acknowledged only when that many members have stored it':
     'uma escrita que exige várias cópias (w=) só é confirmada quando esse número de membros a armazenou',
-  'no time is far beyond its budget': 'nenhum tempo excede muito a sua meta',
+  'the measured times stay within their time limits': 'os tempos medidos ficam dentro de seus limites',
   'writes reach every node that either lung connects':
     'as escritas chegam a todo nó que algum pulmão conecta',
   'concurrent writes to a key are all kept and reported as a conflict, with the same winner on every node':

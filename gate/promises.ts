@@ -1,9 +1,10 @@
 /**
  * Lists the guarantees ("promises") that our key-value store gives its users. Section 1 of docs/DESIGN.md defines them
- * in full. Each checker names the promises that it tests, and the gate's result table has a column for each promise.
+ * in full. The gate is our chaos test suite. Each of its checkers names the promises that it tests, and its result
+ * table has a column for each promise.
  */
 
-/** What the gate does not test of the promise P9. */
+/** The cases of the promise "stored data stays" (P9 below) that the gate does not test. */
 const UNTESTED_STORAGE_CASES =
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 

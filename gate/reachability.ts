@@ -1,7 +1,7 @@
 /**
  * Computes what the nodes can still be expected to do under the active faults: which mode each node should report, and
- * between which nodes writes must still travel. Checkers query this for past times. The workload `lungs` queries it for
- * the present, to know what to wait for.
+ * between which nodes writes must still travel. Checkers query this for past times, and a running test queries it to
+ * know what to wait for.
  *
  * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that carries its data,
  * or is NONE. All times are milliseconds on the clock of the run's history.
@@ -79,19 +79,19 @@ const FAILBACK_DELAY = { initialMs: 300, maxMs: 5_000 };
 const FLAP_WINDOW_MS = 6_000;
 
 /**
- * The lower bound of the limit for a change to the mode HTTP or NONE. Both use the budget for a failover, but a
- * simulated node needs up to this long to report NONE.
+ * A node always gets at least this long to change to the mode HTTP or NONE. A simulated node needs up to this long to
+ * report NONE.
  */
 const MIN_FAILOVER_LIMIT_MS = 2_500;
 
-// The next two lower bounds matter only in the simulator. Its limits have no tolerance, and would be too tight when
-// several faults overlap.
+// The next two minimums matter only in the simulator. It adds no tolerance to a budget, and the budget alone is too
+// short when several faults overlap.
 const MIN_ARRIVAL_LIMIT_MS = 3_000;
 const MIN_RECOVERY_LIMIT_MS = 5_000;
 
 /**
- * Follows the history of a run. The time limits that it returns are meant for a clock that stops while the machine
- * gives the nodes no CPU (see ./unstarved-clock.ts).
+ * Derives the expected connectivity from the history of a run. When a checker compares a duration with one of the
+ * limits, it should leave out the time in which the nodes got no CPU (see ./unstarved-clock.ts).
  */
 export class Reachability {
   readonly faults = new FaultWindows();
@@ -213,8 +213,7 @@ export class Reachability {
         (lung) => this.#listAllowedLungs(b, time).includes(lung) && canReach(a, b, lung),
       );
 
-    // A fault may excuse a node from writing, for example by stopping it. Only the other nodes must receive and relay
-    // writes.
+    // A node need not receive or relay writes while a fault disables it, for example by stopping it.
     const healthyNodes = this.#nodes.filter(
       (node) => !isUnpredictable && listExcusingFaults(activeWindows, node, 'writes').length === 0,
     );
@@ -249,8 +248,8 @@ export class Reachability {
   ): SyncMode | null {
     if (isReachabilityUncertain(activeWindows, node, time, time)) return null;
 
-    // A node that has lost its store lacks the member list, and so cannot know that a member was revoked. Partitions
-    // do not apply to a revoked member, so the node may be in contact with that member on either lung.
+    // A revoked member was expelled from the cluster, but may still be running, and partitions do not cover it. A node
+    // that has lost its store does not know of the revocation, so it may connect to that member on either lung.
     const hasRevocation = allWindows.some(
       ({ spec, begunAt }) => spec.kind === 'revocation' && begunAt <= time,
     );
@@ -261,7 +260,7 @@ export class Reachability {
       // For each other node, the result is true (reachable), false (unreachable) or null (unknown).
       const results = otherNodes.map((other) => {
         const hasRoute = isReachable(activeWindows, node, other, lung, time);
-        // After a wipe, a node has a new identity, and the other node may not know yet that it is a member.
+        // A node whose disk was wiped has a new identity, which the other node may not have admitted yet.
         const mayBeRejected = hasRoute === true && mayLackAdmission(allWindows, node, other, time);
         return mayBeRejected ? null : hasRoute;
       });
@@ -308,6 +307,7 @@ export class Reachability {
     const p2pCut = {
       ...window,
       nodes: [],
+      // `grudges` lists, for each node, the nodes whose packets it drops.
       spec: { kind: 'partition', grudges: dropRules, ports: ['p2p'], how: 'reset' },
     };
 

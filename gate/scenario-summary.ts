@@ -1,12 +1,12 @@
 /**
- * Builds the summary line that the gate prints for a finished scenario. The line reports two things, with their times:
+ * Builds the summary line that the gate (our suite of fault scenarios) prints for a finished scenario. The line reports
+ * how long two things took:
  *
- * - Each node's `sync_mode` (the transport that carries its data) leaves P2P when a fault takes P2P away, and returns
- *   to P2P afterwards. Leaving P2P is called a flip.
- * - The nodes' Merkle roots become equal, which means that the nodes have the same data.
+ * - Each node changed its `sync_mode`, which names the transport that carries its data. A node leaves the mode P2P when
+ *   a fault breaks that transport, and returns afterwards. Leaving P2P is called a flip.
+ * - The nodes' Merkle roots became equal, which means that the nodes have the same data.
  *
- * Every time is the distance between two entries of the run's history. If a scenario has several samples of one time,
- * the line shows the slowest.
+ * The times come from the run's history. If something happened several times, the line shows the slowest case.
  */
 import { LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
@@ -23,9 +23,9 @@ interface ExpectedFlip {
   readonly mode: SyncMode;
   /** The time at which the fault began to take effect. */
   readonly causedAt: number;
-  /** The start of the interval in which the node certainly had to be in this mode, or be changing to it. */
+  /** The time from which the fault was fully in effect. */
   readonly from: number;
-  /** The end of that interval. */
+  /** The time until which the fault was fully in effect. */
   to: number;
 }
 
@@ -51,8 +51,8 @@ export class LatticeSummarizer implements ScenarioSummarizer {
     this.#reachability.add(op);
     this.#lastOperationAt = Math.max(this.#lastOperationAt, op.time);
 
-    // The lab marks when all faults are healed, and when the clients have stopped and all nodes have the same state.
-    // `rootsMet` is the gate's own observation of equal roots.
+    // The mark `healed` means that all faults are healed. The mark `converged` and the event `rootsMet` both mean that
+    // the roots are equal.
     const mark = LAB_EVENTS.mark.is(op) ? op.value : null;
     if (mark === 'healed') this.#healTimes.push(op.time);
     if (mark === 'converged' || LATTICE_EVENTS.rootsMet.is(op)) this.#equalRootsTimes.push(op.time);
@@ -130,7 +130,9 @@ export class LatticeSummarizer implements ScenarioSummarizer {
     return { text: `Merkle roots equal after ${formatSlowest([equalAt - healedAt])}`, isAsExpected: true };
   }
 
-  /** Returns whether the node failed to flip. A node need not react to a fault that is shorter than its time limit. */
+  /**
+   * Returns whether the node failed to flip. Each flip has a time limit, and a fault that ends sooner requires no flip.
+   */
   #isMissed(flip: ExpectedFlip): boolean {
     const limitMs = this.#reachability.computeModeLimitMs(flip.node, flip.mode, flip.from);
     const hadEnoughTime = flip.to - flip.from > limitMs;
@@ -149,7 +151,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
    */
   #includesRestart(flip: ExpectedFlip): boolean {
     const restarts = this.#reachability.faults.all.filter(({ effect }) => effect === 'restarted');
-    // A restart makes the node's reachability uncertain, so this tests whether one of them overlaps the flip.
+    // Given only restarts, this function returns whether one of them affected the node between the two times.
     return isReachabilityUncertain(restarts, flip.node, flip.causedAt, this.#getReportedAt(flip));
   }
 

@@ -15,15 +15,15 @@ const ReadWriteIntervals = z.strictObject({ writeEveryMs: IntervalMs, readEveryM
  */
 const ClientPace = z.strictObject({
   /**
-   * How often each node gets a write of a new key (a "fact"), and how often the other nodes are polled for that key.
-   * The polls measure how long replication takes, so the read interval limits the precision of that measurement.
+   * Each node gets a write of a new key (a "fact") every `writeEveryMs`. The other nodes are polled for that key every
+   * `readEveryMs`, to measure how long replication takes.
    */
   facts: ReadWriteIntervals.default({ writeEveryMs: 600, readEveryMs: 40 }),
   /** The time between the starts of two scripted request sequences (./store/scripts.ts), in the whole cluster. */
   scriptEveryMs: IntervalMs.default(800),
   /** The time between two randomly generated operations, in the whole cluster. */
   operationEveryMs: IntervalMs.default(80),
-  /** The factor by which the clients of the ledger, our sample payment application, wait longer than usual. */
+  /** Multiplies the pauses of the clients of the ledger, our sample payment application. */
   payersSlowdown: z.number().min(1).max(5).default(1),
   /** If this is set, every node periodically gets a batch of `size` new keys, which makes the state large. */
   bulk: z
@@ -57,8 +57,8 @@ export const ScenarioSettings = z.strictObject({
 });
 
 /**
- * The schema of an entry under `claims` in a scenario file that turns on an optional checker. A checker is optional if
- * it makes sense only in some scenarios.
+ * Some checkers make sense only in some scenarios, and are off by default. A scenario file turns one on with an entry
+ * under `claims`. This is the schema of that entry.
  */
 export const OptInClaim = z
   .literal(true, 'must be true. To turn a checker off, list it under `except`')

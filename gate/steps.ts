@@ -35,9 +35,10 @@ const WRITE_RETRY_INTERVAL_MS = 50;
 const FINAL_READ_RETRY_INTERVAL_MS = 250;
 
 /**
- * Reads the final state of every running node after a scenario has ended early. The nodes are read even if they do not
- * converge in time. All faults are healed by now, so a write that is still missing is lost, and the checkers should see
- * that. Nodes that do not respond are skipped.
+ * Reads the final state of every running node after a scenario has ended early. Nodes that do not respond are skipped.
+ *
+ * The nodes are read even if they do not converge in time. All faults are healed by now, so a write that is still
+ * missing is lost, and the checkers must report it.
  */
 export async function readStatesAfterEarlyEnd(context: GateContext): Promise<void> {
   context.reportProgress('reading the state of the nodes after the scenario ended early');
@@ -56,6 +57,7 @@ export async function readStatesAfterEarlyEnd(context: GateContext): Promise<voi
  * as the nodes' latest statuses.
  *
  * @param description Names what is awaited, for the error message.
+ * @param describeTimeout Describes the state of the nodes after a timeout, for the error message.
  * @returns The time at which the condition was true, on the clock of the run's history.
  * @throws LimitExceededError on a timeout, or NotSteadyError if an overloaded machine caused the timeout.
  */
@@ -64,9 +66,16 @@ export async function waitUntilOrThrow(
   description: string,
   limitMs: number,
   isConditionMet: () => boolean,
+  describeTimeout = (): string => describeNodes(context),
 ): Promise<number> {
   const timing = { everyMs: CONDITION_CHECK_INTERVAL_MS, budgetMs: limitMs };
-  await pollOrThrow(context, description, timing, async () => (isConditionMet() ? true : null));
+  await pollOrThrow(
+    context,
+    description,
+    timing,
+    async () => (isConditionMet() ? true : null),
+    describeTimeout,
+  );
   return context.history.now();
 }
 
@@ -123,8 +132,12 @@ export function writeNewFacts(context: GateContext, writers: readonly Member[]):
  * @returns The time at which that was the case.
  */
 export function waitForFactsOnAllNodes(context: GateContext, facts: readonly Fact[]): Promise<number> {
-  return waitUntilOrThrow(context, 'the latest writes to replicate to every node', CONVERGENCE_LIMIT_MS, () =>
-    context.facts.areReadableOnAllNodes(facts),
+  return waitUntilOrThrow(
+    context,
+    'the latest acknowledged writes to be readable on every node',
+    CONVERGENCE_LIMIT_MS,
+    () => context.facts.areReadableOnAllNodes(facts),
+    () => describeMissingFacts(context, facts),
   );
 }
 
@@ -133,6 +146,7 @@ export function waitForFactsOnAllNodes(context: GateContext, facts: readonly Fac
  * steady writes the roots are never equal for long.
  */
 export async function pauseUntilRootsAreEqual(context: GateContext): Promise<void> {
+  // The recorder performs the clients' calls, so pausing it pauses the clients.
   const root = await context.recorder.pauseDuring(waitForEqualRoots(context));
   context.history.add(LATTICE_EVENTS.rootsMet.createOp(root));
 }
@@ -146,7 +160,7 @@ export async function readAllFinalStates(context: GateContext): Promise<void> {
   await waitForFactsOnAllNodes(context, newestFacts);
   await waitForEqualRoots(context);
 
-  // The expiry of a value changes the roots, so the nodes must converge once more afterwards.
+  // Some values are written with a time to live. Their expiry changes the roots, so the nodes must converge again.
   await waitForShortLivedValuesToExpire(context);
   await waitForConvergence(context, CONVERGENCE_LIMIT_MS);
 
@@ -198,6 +212,7 @@ async function pollOrThrow<T>(
   description: string,
   timing: { readonly everyMs: number; readonly budgetMs: number },
   attempt: () => Promise<T | null>,
+  describeTimeout = (): string => describeNodes(context),
 ): Promise<T> {
   const { clock, history, signal } = context;
   const startedAt = history.now();
@@ -208,7 +223,7 @@ async function pollOrThrow<T>(
     throw new NotSteadyError(
       `${TOO_STARVED_MESSAGE}: the lab timed out waiting for ${description}. ${TOO_STARVED_ADVICE}`,
     );
-  throw new LimitExceededError(description, timing.budgetMs, describeNodes(context));
+  throw new LimitExceededError(description, timing.budgetMs, describeTimeout());
 }
 
 /** Lists the latest status of each node, with null for a node that does not respond. */
@@ -232,4 +247,16 @@ function describeNodes({ members, observer }: GateContext): string {
     return `${node.name} has sync_mode ${mode}, ${observation.p2pAlive} P2P peers and Merkle root ${shortRoot}`;
   });
   return `last status: ${descriptions.join('; ')}. Open the run's report.html to see which faults came before`;
+}
+
+/** Names the nodes that lack these facts, and says whether the facts seem to be lost or only not replicated. */
+function describeMissingFacts(context: GateContext, facts: readonly Fact[]): string {
+  const nodeNames = context.facts.listNodesLacking(facts).join(', ');
+  const observations = listLatestObservations(context);
+  const doAllNodesAgree = !observations.includes(null) && haveEqualRoots(observations);
+  const diagnosis = doAllNodesAgree
+    ? 'All nodes have the same data, so the cluster appears to have lost these writes. Unless the scenario destroys ' +
+      'every copy of a write, report this as a bug'
+    : 'The nodes do not all report the same data, so replication may be stuck';
+  return `acknowledged writes are missing on ${nodeNames}. ${diagnosis}. The nodes' ${describeNodes(context)}`;
 }

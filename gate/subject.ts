@@ -1,7 +1,9 @@
 /**
- * The plug-in module behind `use(lattice)` in a test (see ./api.ts). "Lattice" is the name of our key-value cluster.
- * The chaos lab loads this module in its own process, and calls `createSubject` to turn the test's options into the
- * system under test, which the lab calls the target.
+ * The plug-in that the chaos lab loads when a test calls `use(lattice)`. "Lattice" is the name of our key-value
+ * cluster.
+ *
+ * The lab calls `createSubject` with the test's options. The result, the *subject*, consists of a *target* (the
+ * definition of the system under test) and a number of nodes.
  */
 import path from 'node:path';
 import type { PluginModule } from 'aethel-chaos/plugin';

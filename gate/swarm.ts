@@ -74,7 +74,7 @@ async function runSimulations(
   const { time, history, reportProgress, signal } = runContext;
   const seedCount = SeedCount.parse(fields['seeds']);
   const options = {
-    // The simulations use consecutive seeds, starting here. Two runs with different seeds share none of them.
+    // The seed of the first simulation. With 100 simulations, run seed 7 gives the seeds 700 to 799.
     from: runSeed * seedCount,
     seeds: seedCount,
     jobs: Math.min(availableParallelism(), MAX_WORKER_THREADS),

@@ -36,7 +36,7 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
     ...LATTICE_SCHEMA,
     workloads: createLatticeWorkloads(ledgerProgram),
     name: 'aethel-lattice',
-    // Whoever verifies the results of a gate can then demand that all of its scenarios have run.
+    // The gate's scenarios are a fixed list, so a verifier of the results can demand that all of them have run.
     hasFixedGate: true,
     // The lab need not search the logs for a cause, because the gate's own checkers and timelines explain a failure.
     omitsDiagnosis: true,
@@ -100,7 +100,8 @@ async function openTarget(
 
   const cluster = await openCluster(backend, {
     setup,
-    // With a seed, the nodes replace their page sizes, queue lengths and timer durations with small random values.
+    // With `limitsSeed`, the nodes replace their page sizes, queue lengths and timer durations with small random
+    // values.
     limitsSeed: limits === 'small' ? seed : undefined,
     ...clusterOptions,
     ...otherRunOptions,

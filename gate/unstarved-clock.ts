@@ -24,10 +24,10 @@ export const TOO_STARVED_ADVICE =
 /**
  * The kind of activity that a limit applies to, which decides how much starved time is excused.
  *
- * - `work` needs a CPU, so all starved time delays it.
- * - A `timer` keeps running while its process waits for a CPU, so only a long stall delays it. A sample therefore
- *   excuses time only if more than half of it was starved. The excused time is the starved time minus the unstarved
- *   time.
+ * - `work` needs a CPU, so all starved time is excused.
+ * - A `timer` keeps running while its process waits for a CPU, so only a long stall delays it. Each sample excuses only
+ *   the amount by which its starved time exceeds its unstarved time. For example, 70 ms starved and 30 ms unstarved
+ *   excuse 40 ms.
  */
 type ActivityKind = 'work' | 'timer';
 
@@ -55,7 +55,7 @@ export class UnstarvedClock {
     if (LATTICE_EVENTS.cpu.is(op)) this.#addSample(op.value, op.time);
   }
 
-  /** Whether the scenario has a `time-limit-factor`, which means that it expects to leave the machine no idle time. */
+  /** Whether the scenario has extended its time limits, because it expects to keep the machine fully busy. */
   get hasLongerLimits(): boolean {
     return this.#limitFactor > 1;
   }
@@ -145,6 +145,7 @@ export class UnstarvedClock {
     const starvedMs = computeSampleStarvedMs(sample);
     // This equals the starved time minus the unstarved time of the sample.
     const excessStarvedMs = 2 * starvedMs - sample.ms;
+    // An estimated sample excuses the same time for both kinds of activity.
     const stalledMs = isEstimated ? starvedMs : Math.max(0, excessStarvedMs);
     this.#totals.push({
       sampledAt: endedAt,
@@ -183,10 +184,10 @@ export class UnstarvedClock {
  * Returns the starved time of one sample, which is the smaller of two values:
  *
  * - The largest backlog of any process. A backlog is the time that a process waited for a CPU, minus the time that it
- *   slept. Sleep is subtracted because a process that sleeps has caught up with its work, so its short waits have
- *   delayed nothing. The delay of the lab's sampling timer also counts as a backlog.
- * - The length of the sample minus the nodes' CPU time per core. The nodes would need that CPU time on an idle machine
- *   too, so it is never excused.
+ *   slept. Sleep is subtracted because it shows that the process has caught up with its work. The delay of the lab's
+ *   sampling timer also counts as a backlog.
+ * - The part of the sample in which the nodes were not working. That is the sample's length minus the nodes' CPU time
+ *   per core. The nodes' own work is never excused.
  *
  * If the nodes' CPU times cannot be measured (`cluster` is null), at least half of the sample is excused.
  */
@@ -204,6 +205,6 @@ function computeSampleStarvedMs(sample: CpuSample): number {
   if (cluster === null) return Math.min(sampleMs, Math.max(sampleMs / 2, maxBacklogMs));
 
   const nodesCpuMs = nodeUsages.reduce((sum, usage) => sum + usage.usedMs, 0);
-  const remainingMs = sampleMs - nodesCpuMs / cluster.cores;
-  return Math.max(0, Math.min(maxBacklogMs, remainingMs));
+  const nonWorkingMs = sampleMs - nodesCpuMs / cluster.cores;
+  return Math.max(0, Math.min(maxBacklogMs, nonWorkingMs));
 }

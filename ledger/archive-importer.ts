@@ -1,9 +1,9 @@
 /**
- * Copies entries from a site's archive directory back into the lattice, the replicated key-value store that holds the
- * ledger's chains of entries.
+ * Copies entries from a site's archive directory back into the lattice, the replicated key-value store. Each site of
+ * the ledger has one chain of entries in that store.
  *
- * When a site is lost, its archive may contain final entries that no surviving node has received. The process that will
- * continue the site publishes those entries again, so that all sites can read them and the recovery keeps them.
+ * When a site is lost, its archive may contain committed entries that no surviving node has received. The process that
+ * takes over the site publishes those entries again, so that they are not lost in the recovery.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import type { Logger } from 'winston';
@@ -53,13 +53,15 @@ export class ArchiveImporter {
   }
 
   /**
-   * Publishes the archived entries that the lattice lacks. An unreadable archive is only logged.
+   * Publishes the archived entries that the lattice lacks. If the archive is unreadable, the error is logged and not
+   * thrown.
    *
    * @param missingSequence The sequence number of a missing entry that keeps this process from reading further, or null
    *   if no such entry is known.
    * @throws LatticeError if the nodes fail.
    */
   async publishMissingEntries(state: SiteState, missingSequence: number | null): Promise<void> {
+    // Until this process has read what the nodes have, it cannot tell which entries the lattice lacks.
     const hasReadEverything = await this.#hasReadAllThatNodesHave(state, missingSequence);
     if (!hasReadEverything) return;
 
@@ -84,11 +86,11 @@ export class ArchiveImporter {
   }
 
   /**
-   * Returns whether this process has read as much of the chain as the nodes can give it. That is the case if no node
-   * has newer data, or if a missing entry blocks the way to that data.
+   * Returns whether this process has read as much of the chain as it can. That is the case if no node has newer data,
+   * or if a missing entry keeps it from reading further.
    *
-   * A quorum of nodes must respond, because a single node may be empty or behind. Trusting such a node would copy the
-   * whole archive into the lattice.
+   * A quorum of the site's nodes (its `witnesses`) must respond. A single node may be empty, and the whole archive
+   * would then seem to be missing from the lattice.
    */
   async #hasReadAllThatNodesHave(state: SiteState, missingSequence: number | null): Promise<boolean> {
     const { nodes, chainStore } = this.#dependencies;

@@ -36,13 +36,13 @@ export interface AuditResult {
   readonly accounts: readonly Account[];
   /** A description of each broken rule. */
   readonly violations: readonly string[];
-  /** The sites whose export is too old to contain a grant that another site has credited. That money is unproven. */
+  /** The sites that must be exported again. Another site has credited a grant that may be newer than their export. */
   readonly outdated: readonly string[];
 }
 
 /**
- * How far the process that exports a site's chain may lag behind that chain. Another site can therefore have credited a
- * grant that is missing from an export which was made up to this much later. The value is an estimate.
+ * An export may lack the entries of its last few seconds, because the exporting process lags behind its site's chain.
+ * This is an estimate of the longest lag.
  */
 const MAX_PROCESS_LAG_MS = 5_000;
 
@@ -72,7 +72,7 @@ export function auditLedger(
   // A book is the state that results from one site's chain. Each iteration replays one site, until no site is left.
   const books: Book[] = [];
   while (true) {
-    // The list of sites is computed again each time, because the first site's chain may add sites.
+    // The first site's chain records which sites were added later, so the list may grow after that site's replay.
     const initialSnapshots = createInitialSnapshots(genesis, genesisHash, books[0]?.state);
     const initialSnapshot = initialSnapshots[books.length];
     if (initialSnapshot === undefined) break;
@@ -93,7 +93,7 @@ export function auditLedger(
   return { ...counts, accounts: computeAccounts(books), violations, outdated: outdatedSites };
 }
 
-/** Matches each credit with its grant. The two may be added in either order. `Exchange` is the type of both. */
+/** Matches each credit with its grant, whichever is added first. An `Exchange` is either a grant or a credit. */
 class GrantMatcher {
   readonly #violations: string[];
   /** The grants and credits whose counterpart has not been added yet, by the name of the grant. */
@@ -136,7 +136,7 @@ class GrantMatcher {
     for (const [grantName, { type, peer: givingSite, time: creditedAt }] of this.#unmatched) {
       if (type !== 'credit') continue;
 
-      // A head's time is the time of its export.
+      // `head.time` is the time of the export, which is complete only up to `MAX_PROCESS_LAG_MS` earlier.
       const giverHeads = heads.filter(({ site }) => site === givingSite);
       const mayPredateGrant = (head: ChainHead): boolean => head.time - MAX_PROCESS_LAG_MS <= creditedAt;
       if (giverHeads.length > 0 && giverHeads.every(mayPredateGrant)) outdatedSites.add(givingSite);

@@ -25,9 +25,8 @@ export interface ChainPosition {
  */
 const RECOVERY_MARKER = String.raw`\"type\":\"recover\"`;
 /**
- * A lower bound for the weight of an entry (`ENTRY_WEIGHT` in core/book.ts). An archive file ends when the total weight
- * of its entries reaches the ledger's setting `checkpoint_every`. The bound therefore limits the number of entries in a
- * file.
+ * Each entry counts as at least this many operations (`ENTRY_WEIGHT` in core/book.ts). An archive file ends after
+ * `checkpoint_every` operations, so this number limits the entries in a file.
  */
 const MIN_ENTRY_WEIGHT = 20;
 
@@ -63,9 +62,8 @@ export class BranchFilter {
    * entries in order to recognise their successors, so pass the entries of each branch in their order.
    */
   isAbandoned(entry: Entry): boolean {
-    // A recovery gives the site a new key. If another entry at the same position is signed with that new key too, it
-    // does not count as abandoned. Such an entry proves that the site has signed two chains, which an audit must
-    // notice.
+    // A recovery gives the site a new key, so an abandoned entry has an older key. Two entries at one position with the
+    // new key mean that the site has signed two chains. Both are kept, so that an audit notices this.
     const recovery = this.#recoveriesByPreviousHash.get(entry.previous);
     const isReplacedByRecovery = recovery !== undefined && recovery.key !== entry.key;
     const followsAbandonedEntry = this.#abandonedHashes.has(entry.previous);

@@ -55,7 +55,7 @@ const StoredRegister = z.object({
   ballot: Ballot.optional(),
   /** The accepted entry, in its signed form. */
   entry: z.unknown().optional(),
-  /** The last ballot whose proposer knew that some witness had lost its register (see ./core/proposer.ts). */
+  /** The last ballot that was used to restore a witness's lost register (see ./core/proposer.ts). */
   restoration: Ballot.optional(),
   /** The witness's incarnation when the register was written. A node gets a new incarnation whenever it loses data. */
   incarnation: z.string().default(''),
@@ -196,7 +196,7 @@ export class ChainStore {
   }
 
   /**
-   * Rebuilds a site's book (its state and its account shares) from the newest checkpoint after the known state.
+   * Rebuilds a site's book (its state and its balances) from the newest checkpoint after the known state.
    *
    * @returns The book or, if it cannot be rebuilt, the sequence number of the first entry that is missing.
    */
@@ -254,6 +254,7 @@ export class ChainStore {
 
     const isMissing = !storedCheckpoints.some((checkpoint) => checkpoint.text === text);
     if (isNew || isMissing) {
+      // The parts are stored in a pool of slots, whose keys share this prefix.
       const poolPrefix = this.#toKey(this.#ownSite, 'checkpoint/slot/');
       await this.#nodes.sendToAnyNode((client) =>
         storeInPool(client, poolPrefix, splitCheckpoint(name, text), minCopies),
@@ -291,7 +292,7 @@ export class ChainStore {
     const getStoredValues = (sequence: number): readonly Json[] => valuesBySequence.get(sequence) ?? [];
 
     const lost = entries.filter(({ sequence, sealed }) => {
-      // The node may simply not have received the entries after its last entry yet.
+      // A later entry is not lost. It may just not have reached the node yet.
       if (sequence > lastSeenSequence) return false;
       return !getStoredValues(sequence).some((value) => isDeepStrictEqual(value, sealed));
     });
@@ -400,7 +401,7 @@ export class ChainStore {
     site: string,
     firstName: string,
   ): Promise<readonly StoredCheckpoint[]> {
-    // The listing starts with the keys from release 2.0. The keys `checkpoint/slot/…` sort after all of those.
+    // One listing covers both formats, because the keys `checkpoint/slot/…` sort after the keys from release 2.0.
     const prefix = this.#toKey(site, 'checkpoint/');
     const slots = await readSlots(client, { prefix, start: prefix + firstName });
     const allParts = slots.flatMap(({ key, values }) =>
@@ -440,8 +441,8 @@ export class ChainStore {
     for (let pageStart = firstSequence; pageStart < oldestKeptSequence; pageStart += ENTRIES_PER_PAGE) {
       const pageEnd = Math.min(pageStart + ENTRIES_PER_PAGE, oldestKeptSequence);
 
-      // The read may be sent to several nodes. The writes go only to the node that has responded, because freeing a
-      // slot at several nodes would cause conflicts.
+      // `sendToAnyNode` may try several nodes. Only the node that responded frees the slots, because freeing a slot at
+      // several nodes would cause conflicts.
       const response = await this.#nodes.sendToAnyNode(async (client) => {
         const slots = await ring.readSlots(client, pageStart, pageEnd);
         return { client, slots };

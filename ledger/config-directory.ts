@@ -6,8 +6,8 @@
  * - Private keys, in files named `*.key`.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { Genesis } from './core/schema.ts';
 import { tryParseJson, LedgerSigner, derivePublicKey } from './signer.ts';
@@ -30,8 +30,15 @@ export class ConfigDirectory {
    */
   loadSigner(): LedgerSigner {
     const file = join(this.path, 'genesis.json');
-    // `Object` ensures that the content can be destructured even if it is not a JSON object. The schema then rejects
-    // it.
+    if (!existsSync(file)) {
+      throw new Error(
+        `The ledger's configuration file ${resolve(file)} does not exist. If you have a ledger, set --dir to one of ` +
+          'its directories that contains genesis.json, such as DIR/operator after `init --dir DIR`. ' +
+          'To create a ledger, see `init --help`.',
+      );
+    }
+
+    // `Object(...)` makes the destructuring safe even if the file holds no JSON object.
     const content = Object(tryParseJson(readFileSync(file, 'utf8'))) as Record<string, unknown>;
     const { signature, ...genesisFields } = content;
     const { data: genesis, error } = Genesis.safeParse(genesisFields);
@@ -39,7 +46,8 @@ export class ConfigDirectory {
       throw new Error(`${file} is not a valid ledger configuration: ${z.prettifyError(error)}`);
 
     const signer = new LedgerSigner(genesis);
-    // Every signature in this ledger covers the hash of the genesis, so the genesis needs no further text to sign.
+    // The signer adds the hash of the genesis to every text that it signs. So a signature of the empty text covers the
+    // whole genesis.
     const signedText = '';
     if (!signer.isSignatureValid('genesis', signedText, String(signature), genesis.operator_key)) {
       throw new Error(

@@ -28,7 +28,7 @@ import { tryParseJson, LedgerSigner, derivePublicKey, type ProvenDecision } from
 import { fetchIdentity, NodeClients, type NodeIdentity } from './node-clients.ts';
 import { Service } from './service.ts';
 
-/** The code `usage` covers wrong usage, all other errors, and an audit that cannot reach a verdict. */
+/** `usage` is also the exit code for any other error, and for an audit that cannot reach a verdict. */
 const EXIT_CODES = { violation: 1, usage: 2 } as const;
 /** How often `init` tries to reach a node. Docker Compose starts `init` and the nodes together, so `init` must wait. */
 const MAX_NODE_ATTEMPTS = 60;
@@ -172,9 +172,8 @@ addOrderCommand(
     sendOrder(options, (siteConfig) => ({ type: 'add-site', name, ...siteConfig })),
   );
 
-// A node's *incarnation* is an id that changes whenever the node loses data. An order that names the incarnation
-// declares the node a new witness, which has no earlier votes. After `configure`, the site still relies on the earlier
-// votes, and must notice if a witness has lost them. This order therefore leaves out the incarnations.
+// A node's *incarnation* is an id that changes whenever the node loses data. `configure` leaves out the incarnations on
+// purpose. Naming one would accept that node as a new witness, and the site would not notice if it had lost its votes.
 addOrderCommand('configure', 'replaces the key or the witnesses of the site')
   .option(...KEY_FLAG)
   .option(...WITNESSES_FLAG)
@@ -263,7 +262,7 @@ async function createLedger(options: InitOptions): Promise<void> {
     accounts: options.accounts.map((argument) => parseAccount(argument, sites.length)),
   });
 
-  // The signed text is empty, because every signature already covers the hash of the genesis.
+  // Every signature covers the hash of the genesis, so signing an empty text signs the genesis.
   const signature = signer.sign('genesis', '', operator.privateKey);
   const genesisJson = JSON.stringify({ ...signer.genesis, signature }, null, 2);
   const token = randomBytes(24).toString('base64url');
@@ -618,7 +617,8 @@ async function fetchIdentityWithRetries(
     } catch (error) {
       if (remainingAttempts === 1) throw error;
 
-      // Every tenth attempt prints a message. The first few attempts print none, because a short wait is normal.
+      // Print a message when 55, 45, 35, … attempts remain. The first attempts are silent, because a short wait is
+      // normal.
       if (remainingAttempts % 10 === 5) console.error(`waiting for ${(error as Error).message}`);
       await sleep(NODE_RETRY_DELAY_MS);
     }

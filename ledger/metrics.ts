@@ -13,8 +13,8 @@ export function createMetricsRenderer(service: Service): () => Promise<string> {
   const { site, events } = service;
   const registry = new Registry();
 
-  // Creates the options of a metric. node/test/observability/rules.test.ts finds the metrics by searching this file for
-  // calls of this function, so the metric's name must follow the function's name on the same line.
+  // Creates the options of a metric. In each call, keep `about(` and the metric's name as literal text, because
+  // node/test/observability/rules.test.ts searches this file for them.
   const about = (name: string, help: string, ...labelNames: string[]) => ({
     name: `aethel_ledger_${name}`,
     help,

@@ -17,19 +17,17 @@ import { freeSlots, readSlots, storeInPool, type Slot } from './slots.ts';
 export type ValuesBySequence = Map<number, Json[]>;
 
 /**
- * These two numbers determine the size of a ring. They are part of the storage format, because a process with other
- * numbers would not find the entries.
+ * These two numbers determine the size of a ring. Do not change them, or existing entries will not be found.
  *
- * A site makes a checkpoint after a fixed number of operations, and each entry counts as at least 20 operations. With
- * one pool per 2.5 operations, the ring therefore has room for the entries of 20 / 2.5 = 8 checkpoint intervals. A site
- * usually keeps six intervals.
+ * A site makes a checkpoint every N operations, and an entry counts as at least 20 operations. One checkpoint interval
+ * thus has at most N / 20 entries. The ring has N / 2.5 pools, which is enough for 8 intervals. A site usually keeps 6.
  */
 const OPERATIONS_PER_POOL = 2.5;
 const MIN_POOL_COUNT = 32;
 
 /**
- * `readUntilEnd` reads a window of several pools at a time. Most reads find nothing new, so the first window is small,
- * and the window grows while entries are found.
+ * `readUntilEnd` reads several pools at a time, called a window. Most reads find nothing new, so the window starts
+ * small, and grows while entries are found.
  */
 const INITIAL_WINDOW_SIZE = 2;
 const WINDOW_GROWTH_FACTOR = 4;

@@ -52,9 +52,8 @@ const MAX_CONNECTIONS = 3_072;
 /** Above this number of connections that have not sent the token yet, the oldest such connection is closed. */
 const MAX_UNAUTHENTICATED_CONNECTIONS = 1_024;
 /**
- * Orders are numbered, and are carried out in sequence. This is how long an order waits until this process knows the
- * preceding order. Another process of the site may have carried out that order, and this process normally reads about
- * it within a second.
+ * How long an order waits for the order with the preceding number. If another process of the site has carried that
+ * order out, this process normally learns of it within a second.
  */
 const PRECEDING_ORDER_TIMEOUT_MS = 5_000;
 const MAX_PROBLEM_DETAIL_LENGTH = 1_000;
@@ -261,8 +260,7 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
       'Too many transfers are waiting for an outcome. Retry later with the same ids.',
     );
 
-  // `service.submit` calls `areAllDecided` after each new entry. The counter keeps it from checking decided transfers
-  // again.
+  // `service.submit` calls `areAllDecided` after each new entry. Each call continues at the first undecided transfer.
   let decidedCount = 0;
   const areAllDecided = (): boolean => {
     while (decidedCount < validTransfers.length) {
@@ -418,8 +416,8 @@ async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: 
     refuseOrder(order, `the account ${order.account} does not exist. Create it with \`open-accounts\``);
   }
 
-  // A trial draft of the next entry shows whether the ledger's rules allow the order. Without a book,
-  // `requireOwnBook` throws a problem that explains why there is none.
+  // Adding the order to a throwaway draft of the next entry shows whether the ledger's rules allow it. If there is no
+  // book, `requireOwnBook` is called only to throw the right problem.
   const book = site.book ?? requireOwnBook(service);
   const trialDraft = new Draft(book, Date.now());
   const ruleViolation = trialDraft.add({ type: 'order', ...signedOrder });
@@ -448,7 +446,7 @@ function describeSites({ site, signer, status }: Service) {
     orders: state.orders,
     public_key: state.key,
     witnesses: state.witnesses,
-    // A site is frozen if it does not respond to this site's requests for money.
+    // The API calls another site "frozen" if it does not respond when this site requests money from it.
     frozen: !site.isReachable(name),
     trouble: site.chainProblems.get(name) ?? null,
   }));

@@ -3,10 +3,12 @@
  * returns effects. This file feeds it inputs, performs its effects, and notifies the HTTP requests that are waiting for
  * an outcome.
  *
- * Each site records its payments in a hash chain of entries, which is stored in the key-value nodes (the "lattice"). A
- * few of these nodes, the site's *witnesses*, vote on each entry. A witness keeps its vote in a key that is called its
- * *register*. A *book* is the state that results from a site's chain, and a *checkpoint* is a signed snapshot of that
- * state. The entries before a checkpoint are moved to the *archive*, which is a directory of files.
+ * This file uses these terms:
+ * - The *lattice* is the cluster of key-value nodes that stores the ledger.
+ * - A *chain* is the hash chain of entries in which one site records its payments. "Our chain" is this site's chain.
+ * - A site's *witnesses* are the nodes that vote on its entries. A witness keeps its vote in a key, its *register*.
+ * - A *book* is the state that results from a chain, and a *checkpoint* is a signed snapshot of that state.
+ * - The *archive* is a directory of files, to which the entries before a checkpoint are moved.
  */
 import { EventEmitter } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -97,8 +99,8 @@ export class Service {
   /** The end of a chain of promises that archives the checkpoints one at a time, in their order. */
   #archiveQueue: Promise<unknown> = Promise.resolve();
   /**
-   * The latest checkpoint whose entries are safe. They are in the archive, or in its backlog, where entries wait in the
-   * lattice while the archive cannot be written.
+   * The latest checkpoint whose entries the archiver has stored. If the archive could not be written, they are in the
+   * archiver's backlog in the lattice.
    */
   #latestCheckpoint: ArchivedCheckpoint | null = null;
   /** The sequence number of the entry at which the next scrub begins. A scrub compares our chain with the lattice. */
@@ -203,8 +205,8 @@ export class Service {
   }
 
   /**
-   * Checks the operator's order to recover a lost site, which continues the chain after the last entry that this
-   * process knows. Returns why that could lose archived entries, or null if it is safe.
+   * The operator can order the recovery of a lost site. The chain then continues after the last entry that this process
+   * knows. Returns why that could lose archived entries, or null if it is safe.
    */
   findRecoveryProblem(): string | null {
     const { book } = this.site;
@@ -256,8 +258,7 @@ export class Service {
   async #performEffect(effect: SiteEffect): Promise<void> {
     switch (effect.type) {
       case 'call': {
-        // The state machine calls a witness's register. `acceptor` names that register, and a null reading means
-        // failure.
+        // Reads or writes a witness's register, which `effect.acceptor` names. `reading` is null if the access fails.
         const reading = await this.#chainStore.accessRegister(effect).catch(this.#handleLatticeError);
         this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
         return;
@@ -361,8 +362,8 @@ export class Service {
   }
 
   /**
-   * Copies missing entries from the archive into the lattice, but only while this process waits for the operator to
-   * recover a lost site. Such a process has never finished starting, and too few of its witnesses can vote.
+   * Prepares the recovery of a lost site by copying missing entries from the archive into the lattice. The site counts
+   * as lost if this process has not finished starting, and too few witnesses can vote.
    */
   async #importArchive(): Promise<void> {
     const { book, hasStarted, proposer } = this.site;
@@ -374,7 +375,7 @@ export class Service {
     await this.#archiveImporter.publishMissingEntries(book.state, this.#missingSequence);
   }
 
-  /** Archives the entries up to a checkpoint, and then signs the checkpoint, which `#maintainChain` stores. */
+  /** Archives the entries up to a checkpoint, and then signs the checkpoint. `#maintainChain` stores it later. */
   async #archiveCheckpoint({ snapshot, segments }: CheckpointEffect): Promise<void> {
     const { state } = snapshot;
     const minCopies = getQuorumSize(state.witnesses.length);

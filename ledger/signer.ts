@@ -97,7 +97,10 @@ export class LedgerSigner {
     return { order, signature: this.sign('order', JSON.stringify(order), operatorKey) };
   }
 
-  /** The order must have been parsed with its schema, because the signature depends on how its fields are arranged. */
+  /**
+   * The order must have been parsed with its schema. Parsing sorts the fields, and the signature depends on their
+   * sequence.
+   */
   isSignedByOperator({ order, signature }: SignedOrder): boolean {
     return this.isSignatureValid('order', JSON.stringify(order), signature, this.genesis.operator_key);
   }
@@ -174,9 +177,9 @@ export class LedgerSigner {
   }
 
   /**
-   * Finds the last checkpoint (a signed snapshot of the site) among the values that is signed with the site's newest
-   * key. A checkpoint is never accepted if its key is older than the key in `knownState`, because a replaced key may
-   * have been stolen.
+   * Finds the newest checkpoint (a signed snapshot of the site) among the values. Only checkpoints that are signed with
+   * the site's newest key count, because a replaced key may have been stolen. The newest key may also be the key in
+   * `knownState`.
    *
    * @returns The checkpoint's snapshot of the site, or null if there is no acceptable checkpoint.
    */
@@ -216,7 +219,7 @@ export class LedgerSigner {
     const { order } = authority;
     if (!this.isSignedByOperator(authority) || !('public_key' in order)) return undefined;
 
-    // The order `add-site` is sent to an existing site, and has the new site in `name`.
+    // The order `add-site` assigns its key to the new site, `name`. Other orders assign it to `site`.
     const keyOwner = 'name' in order ? order.name : order.site;
     return keyOwner === site ? order.public_key : undefined;
   }
@@ -234,8 +237,8 @@ export class LedgerSigner {
 function getKeyGeneration(authority: SignedOrder | null | undefined): number {
   if (authority === null || authority === undefined) return 0;
 
-  // Each site numbers the orders that it carries out, so a later key has a higher number. The order `add-site` is
-  // carried out by another site, so its number says nothing about the new site, whose first key it assigns.
+  // A site's orders are numbered, so a later key has a higher number. `add-site` is the exception: it is numbered by
+  // another site, and assigns the new site's first key.
   return authority.order.type === 'add-site' ? 0 : authority.order.number;
 }
 

@@ -1,15 +1,15 @@
 /**
  * Stores the ledger's temporary data in reusable keys, called slots, of the lattice (the replicated key-value store).
  *
- * The ledger does not delete keys that it no longer needs. Each delete leaves a record, called a tombstone, which the
- * nodes keep for as long as any member is offline. The nodes could therefore fill up with tombstones.
- *
  * A pool is a key prefix with numbered slots, `<pool><number>`. A value takes a free slot, and a new slot is added only
- * if no slot is free. A pool therefore has about as many keys as the most values that it has ever held at one time.
+ * if no slot is free. Every write is conditional on the version that was read before, so a delayed process cannot
+ * overwrite a later value.
  *
- * Every write is conditional on the version that was read before, so a delayed process cannot overwrite a later value.
- * A slot is freed by writing an empty string instead of deleting the key. If one node frees a slot while another node
- * stores a value in it, readers then see both writes, whereas a tombstone could hide the value.
+ * A slot is freed by writing an empty string. The key is never deleted, for two reasons:
+ *
+ * - Each delete leaves a record, called a tombstone, which the nodes keep for as long as any member is offline. The
+ *   nodes could fill up with tombstones.
+ * - If one node deleted a slot while another node stored a value in it, the tombstone could hide that value.
  *
  * All functions throw LatticeError if the node fails.
  */

@@ -1,7 +1,6 @@
 /**
- * Defines the error classes of the node, the exit codes of its process, and the error responses of its HTTP API. Only
- * the error of the binary codec is defined elsewhere, because it belongs to the protocol core. Callers distinguish
- * errors by `instanceof` and `code`, never by their name or message.
+ * Defines the error classes of the node, the exit codes of its process, and the error responses of its HTTP API.
+ * Callers distinguish errors by `instanceof` and `code`, never by their name or message.
  *
  * This file imports nothing at run time, because the HTTP server loads it before the rest of the node is loaded.
  */
@@ -98,7 +97,7 @@ export class BackupError extends StartError {
   readonly exitCode = EXIT_CODE.store;
 }
 
-/** A command of the operator (who admits and revokes members) is invalid, or a node has refused what it signed. */
+/** A command that admits or revokes members is invalid, or a node has refused the signed change. */
 export class OperatorError extends StartError {
   override readonly name = 'OperatorError';
   readonly code = 'operator';
@@ -210,16 +209,13 @@ export class NodeStoppingError extends Error {
   }
 }
 
-/**
- * The store has lost records or a value, and no other member of the cluster has sent them back yet. The node is said to
- * be "healing" until then.
- */
+/** The node is "healing": its store has lost data, and the other members have not sent that data back yet. */
 export class NodeHealingError extends Error {
   override readonly name = 'NodeHealingError';
   readonly code = 'healing';
 }
 
-/** The node has not fetched the other members' records since its start, and the response depends on those records. */
+/** The request needs the other members' records, but the node has not fetched them since it started. */
 export class NodeCatchingUpError extends Error {
   override readonly name = 'NodeCatchingUpError';
   readonly code = 'catching-up';
@@ -307,6 +303,7 @@ const PROBLEM_TYPES = {
   outsider: [403, 'Not admitted'],
   'unknown-session': [401, 'Unknown session'],
   replayed: [401, 'Replayed request'],
+  // The body fails authentication, because it is not the one that the member encrypted for this request.
   'other-body': [401, 'Another body'],
   'not-understood': [422, 'Not understood'],
   busy: [503, 'Busy'],

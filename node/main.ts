@@ -101,15 +101,15 @@ async function runNode(): Promise<void> {
   }
 
   const { assembleNode } = await import('./app/node-assembly.ts');
-  // V8's flags are tuned in two steps, each at the moment that app/v8-flags.ts explains.
+  // V8's garbage collector is tuned before the state is loaded, and its compiler afterwards (see app/v8-flags.ts).
   setGarbageCollectorFlags();
   const settings: MutableSettings = { config, failure: null, namesNeedingRestart: [] };
   let node: AssembledNode;
   try {
     node = await assembleNode(config, {
       logger,
-      // These callbacks run only later, when `requestShutdown` and `reloadDependencies` below have been defined.
       server,
+      // The callbacks run only later, when `requestShutdown` and `reloadDependencies` below have been defined.
       shutDown: () => {
         setTimeout(() => requestShutdown('left the cluster'), STOP_DELAY_AFTER_LEAVING_MS);
       },

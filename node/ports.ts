@@ -48,9 +48,8 @@ export interface Lung {
    */
   stop(): Promise<void>;
   /**
-   * Begins an action. The method never throws and never blocks. Failures are reported to the sink, but never before
-   * `perform` has returned: even an immediate failure is reported in a later turn of the event loop. Nothing is
-   * reported after `stop`.
+   * Begins an action. The method never throws and never blocks. A failure is reported to the sink asynchronously, after
+   * `perform` has returned. Nothing is reported after `stop`.
    */
   perform(effect: LungEffect): void;
   /**
@@ -84,10 +83,7 @@ export interface MemberAddresses {
 export const MAX_SHARED_MEMBERS = 64;
 /** The most addresses that such a message may list for each member. */
 export const MAX_SHARED_ADDRESSES = 4;
-/**
- * Both lungs forget an address at which nobody has responded for this long, unless the address is added again. The
- * value is an estimate.
- */
+/** Both lungs forget an address at which nobody has responded for this long, unless the address is added again. */
 export const ADDRESS_EXPIRY_MS = 600_000;
 
 /** The callback to which a lung reports its events. */
@@ -112,7 +108,10 @@ export type LungEffect =
   | { readonly type: 'acknowledge'; readonly peer: NodeId; readonly bytes: Uint8Array }
   /** Sends a heartbeat. Its beacon is a summary of this node's state. */
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
-  /** Requests a summary of the peer's state over HTTP. The peer waits up to `waitMs` while its root equals `root`. */
+  /**
+   * Requests a summary of the peer's state over HTTP. If the peer's root equals `root`, the peer delays its response
+   * until its root changes, for at most `waitMs`.
+   */
   | { readonly type: 'poll'; readonly peer: NodeId; readonly root: Digest; readonly waitMs: number }
   /** Sends an anti-entropy request. The event that reports the result has the same `exchange` number. */
   | {
@@ -317,7 +316,10 @@ export interface RecordBatch extends Omit<StoreBatch, 'put'> {
   readonly put: ReadonlyMap<number, SignedRecord>;
 }
 
-/** The disk space that the store uses, and the space that it has left. The store is one file of the database LMDB. */
+/**
+ * The disk space that the store uses, and the space that it has left. The store is one file of the database LMDB, which
+ * keeps a B-tree in pages of a fixed size.
+ */
 export interface DiskSpace {
   /** The free space on the disk, plus the unused part of the file after its last page. */
   readonly roomBytes: number;
@@ -325,7 +327,7 @@ export interface DiskSpace {
   readonly usedBytes: number;
   /** The part of `usedBytes` that holds data, which excludes the free pages. */
   readonly liveBytes: number;
-  /** The part of `liveBytes` in leaf pages, which hold the small values. */
+  /** The part of `liveBytes` in the B-tree's leaf pages. Small values are stored there, and large values elsewhere. */
   readonly leafBytes: number;
 }
 
@@ -406,7 +408,7 @@ export interface PeerStatus {
   readonly p2p: LinkStatus;
   readonly http: LinkStatus;
   readonly root: Digest | null;
-  /** The peer is known to have every record of this node's store up to this serial number. See `PeerReport`. */
+  /** The peer is known to have every record of this node's store up to this serial number. */
   readonly stableSerial: number;
 }
 
@@ -554,11 +556,11 @@ export type WriteOutcomeWithRoot = WriteOutcome & { readonly root: Digest };
 
 /**
  * A node that has just started may lack records that the other members have. This type states how far the node must
- * have caught up before it may send a response.
+ * have caught up before it may respond to a client.
  *
- * - `absence` is for a response that implies that some keys do not exist. A node that reaches no other member cannot
- *   catch up, and may send such a response anyway, as it would during any network partition.
- * - `all` is for a response that relies on the node having fetched all records.
+ * - `all` requires that the node has fetched all records.
+ * - `absence` is for responses such as "this key does not exist". It requires the same, except that a node which
+ *   reaches no other member may respond anyway.
  */
 export type CatchUpRequirement = 'absence' | 'all';
 
@@ -566,9 +568,8 @@ export type CatchUpRequirement = 'absence' | 'all';
 export interface WriteSpan {
   readonly author: NodeId;
   /**
-   * An author's sequence numbers are consecutive, except for occasional jumps, as after a restart. This is the first
-   * number of the consecutive run that contains the span. Spans with the same `runStart` can be merged, because no
-   * unused number lies between them.
+   * An author's sequence numbers form consecutive runs, with an occasional jump between them, as after a restart. This
+   * is the first number of the run that contains the span. Spans of the same run can be merged.
    */
   readonly runStart: number;
   readonly from: number;
@@ -600,7 +601,7 @@ export interface OperatorAction {
     | 'reload'
     | 'restore'
     | 'switch';
-  /** The name of the API token that was used. Without a token, it describes what else has caused the action. */
+  /** The name of the API token that was used. Without a token, it names the cause, such as "the file accept-loss". */
   readonly by: string;
   /** The client's address, or null if the action was taken on the node's own machine. */
   readonly from: string | null;
@@ -645,9 +646,9 @@ export interface LatticeApi {
   /** Creates a proof that the key is, or is not, part of the state at the time of the call. */
   createProof(key: string): Promise<ProofDocument>;
   /**
-   * Returns the log of this node's own commits, or null if there is none. It has only those commits that the node may
-   * vouch for in a checkpoint, which is a signed summary of the log. The result is valid only during the current turn
-   * of the event loop.
+   * Returns the log of this node's own commits, or null if there is none. The log includes only the commits for which
+   * the node may already sign a checkpoint (a summary of the log). The result is valid only during the current turn of
+   * the event loop.
    */
   readCommitLog(): CommitLog | null;
   /**

@@ -7,14 +7,18 @@ import { Acknowledgements } from '../node/http/schemas.ts';
 import { isNodeId, type NodeId, type RecordId } from '../node/protocol/ids.ts';
 import { isValidAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 
-/** One written record. Its version is the record's id. */
+/** One written record. The API calls the id of a record its `version`. */
 const WrittenEntry = z.object({ version: z.string() });
-// The response to a batch has `entries`, and the response to a single write has `version`. A response with both fields
-// is refused, because one of the two would go unchecked.
+
+// The response to a batch has `entries`, and the response to a single write has `version`. Each schema forbids the
+// other field with `z.never().optional()`, because that field would go unchecked.
 const BatchWriteFields = z.object({ entries: z.array(WrittenEntry).min(1), version: z.never().optional() });
 const SingleWriteFields = WrittenEntry.extend({ entries: z.never().optional() });
 
-/** The response to a write. `acks` is the number of nodes that have stored the write, according to the response. */
+/**
+ * The response to a write. `acks` is the claimed number of nodes that have stored the write, and `acknowledgements`
+ * contains the signatures that must prove it.
+ */
 const SignedWriteResponse = z
   .object({ acknowledgements: Acknowledgements, acks: z.number() })
   .and(z.union([BatchWriteFields, SingleWriteFields]));

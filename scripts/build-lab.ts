@@ -1,7 +1,6 @@
 /**
- * Builds the npm package aethel-chaos for a release, so that other projects can use the chaos lab. The package contains
- * the lab's API, and the commands that test a system and handle evidence packs (signed archives of results). It
- * contains no code of the node, the simulator or the gate (the node's own chaos tests).
+ * Builds the npm package aethel-chaos for a release, so that other projects can use our chaos-testing tool, the "lab".
+ * The package contains the lab's command line, an API for users' tests and an API for plug-ins.
  */
 import { cpSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -91,8 +90,8 @@ async function buildPrograms(outdir: string): Promise<void> {
     outdir,
     entryPoints: {
       main: 'chaos/main.ts',
-      // The API for plug-ins is part of the same build, so that a plug-in uses the same classes as the programs that
-      // load it. Those are the command line, and the `session` process that the `Lab` API starts.
+      // A plug-in must use the same classes as the programs that load it (`main` and `session`), so they are all built
+      // together.
       plugin: 'chaos/plugin.ts',
       docker: 'chaos/docker.ts',
       session: 'chaos/session/main.ts',
@@ -101,15 +100,15 @@ async function buildPrograms(outdir: string): Promise<void> {
     outExtension: { '.js': '.mjs' },
     format: 'esm',
     target: 'node24',
-    // With splitting, dynamic imports become separate files. The program needs that, because its start-up code must run
-    // before Node.js parses the rest.
+    // Splitting puts dynamically imported modules into separate files. The start-up code can then run before Node.js
+    // parses the rest of the program.
     splitting: true,
   });
 }
 
 /**
- * Bundles the API that users call from their tests. The API is built only as CommonJS, which both `require` and
- * `import` can load. A test process therefore has a single list of running labs, however it loads the API.
+ * Bundles the API that users call from their tests. It is built only as CommonJS, which both `require` and `import` can
+ * load. With two formats, a test process could load two copies of the API, each with its own list of running labs.
  */
 async function buildApi(outdir: string): Promise<void> {
   // lab-process.ts holds the list of running labs. The other entry points import it, and do not bundle a copy.

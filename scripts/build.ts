@@ -3,7 +3,7 @@
  * dist/). That directory is self-contained, and needs only the version of Node.js that the project pins. It contains:
  *
  *   aethel-node.mjs     the program, next to the chunks that it loads later
- *   *-worker.mjs        the programs of the worker threads
+ *   *-worker.mjs        the code that runs in worker threads
  *   create-node.mjs     the node as a library for other programs (only with --library)
  *   node_modules/       what cannot be bundled: packages with native code, and the files of Swagger UI
  *   NOTICE              the licences of all included packages (see scripts/licences.ts)
@@ -228,7 +228,7 @@ function resolveOutputDirectory(requestedDirectory: string | undefined): string 
 
   const existingNames = readdirSync(directory);
   const hasEarlierBuild = existingNames.includes('aethel-node.mjs');
-  // Without an earlier build in the directory, every file is unrelated, even if its name matches the pattern.
+  // A file counts as build output only if the directory also contains the program of an earlier build.
   const unrelatedName = hasEarlierBuild
     ? existingNames.find((name) => !BUILD_OUTPUT_PATTERN.test(name))
     : existingNames[0];

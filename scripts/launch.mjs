@@ -19,12 +19,12 @@ const NODE_FILE_NAME = IS_WINDOWS ? 'node.exe' : 'node';
 const MINIMUM_NODE_MAJOR = 24;
 
 const EXIT_USAGE = 2;
-/** The exit code for an unsuitable environment, as in the chaos lab. Exit code 1 would look like a failed check. */
+/** An unsuitable environment gets its own exit code, because exit code 1 would look like a failed test. */
 const EXIT_UNSUITABLE_ENVIRONMENT = 3;
 /** By convention, a process that a signal has ended exits with this number plus the number of the signal. */
 const SIGNAL_EXIT_CODE_BASE = 128;
 
-/** The code with which the helper shell of `startSignalForwarder` (the sentinel) exits when it receives SIGQUIT. */
+/** The exit code of the helper shell in `startSignalForwarder` when that shell receives SIGQUIT. */
 const SENTINEL_EXIT_ON_SIGQUIT = 131;
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 const WINDOWS_CONSOLE_SIGNALS = ['SIGINT', 'SIGBREAK', 'SIGHUP'];
@@ -109,13 +109,14 @@ function canRun(nodePath) {
 
 /**
  * Puts the binary's directory first on the PATH, so that the command `node` starts this binary in all descendant
- * processes. If `node` already starts this binary, the PATH stays unchanged. That directory may be a system directory,
- * and moving it to the front would let its tools hide the project's own tools.
+ * processes.
  */
 function putFirstOnPath(nodePath) {
   const directories = process.env.PATH ? process.env.PATH.split(path.delimiter) : [];
   const candidatePaths = directories.map((directory) => path.join(directory, NODE_FILE_NAME));
   const firstNodeOnPath = candidatePaths.find(existsSync);
+  // If `node` already starts this binary, the PATH stays unchanged. Moving a system directory such as /usr/bin to the
+  // front would hide the project's own tools.
   if (firstNodeOnPath !== undefined && realpathSync(firstNodeOnPath) === realpathSync(nodePath)) return;
 
   process.env.PATH = [path.dirname(nodePath), ...directories].join(path.delimiter);
@@ -161,11 +162,12 @@ function runAsChild(nodePath, args) {
  * from a signal for the launcher alone.
  *
  * The launcher therefore keeps an idle shell, the sentinel, in the same process group. After each signal, the launcher
- * writes a line to the sentinel, which makes the sentinel exit normally. If the signal has killed the sentinel instead,
- * the signal went to the whole group, and is not forwarded.
+ * asks the sentinel to exit by writing a line to it:
  *
- * The sentinel has a second job. If the launcher is killed, the sentinel's input ends, and the sentinel kills the
- * child.
+ * - If the sentinel exits normally, only the launcher has received the signal, and forwards it.
+ * - If the signal has already killed the sentinel, the whole group has received it, and nothing is forwarded.
+ *
+ * In both cases, the launcher starts a new sentinel. The sentinel also kills the child if the launcher dies.
  */
 function startSignalForwarder(child) {
   // The signals that the launcher has received, and has not yet forwarded or discarded.

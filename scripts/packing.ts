@@ -11,8 +11,9 @@ import project from '../package.json' with { type: 'json' };
 /** The root directory of the repository. */
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /**
- * Matches a fenced code block, inline code, or a relative link or image in Markdown. For a link, it captures the title,
- * the target file and the anchor. Code is matched too, so that text inside code is not mistaken for a link.
+ * Matches one of three things in Markdown: a fenced code block, inline code, or a relative link or image. For
+ * `[title](target#anchor)`, it captures the three parts. Code is matched only so that text inside code is not mistaken
+ * for a link.
  */
 const CODE_OR_RELATIVE_LINK = /^```[^]*?^```|`[^`]*`|!?\[([^\]]*)\]\((?![a-z]+:)([^)#]+)(#[^)]*)?\)/gm;
 

@@ -124,8 +124,8 @@ async function buildRelease(): Promise<void> {
     const checksumLines = files.map((file) => `${computeChecksum(file)}  ${file}\n`);
     writeFileSync(path.join(stagingDirectory, CHECKSUMS_FILE), checksumLines.join(''));
 
-    // Waiting for one turn of the event loop lets a pending Ctrl-C abort the release for the last time. The copying
-    // below is synchronous, so an interrupt cannot leave only some of the files in the output directory.
+    // This is the last point at which Ctrl-C can abort the release. The copying below is synchronous, so an interrupt
+    // cannot leave only some of the files in the output directory.
     await setImmediate(null, { signal });
     mkdirSync(options.out, { recursive: true });
     for (const file of [...files, CHECKSUMS_FILE])

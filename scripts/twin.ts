@@ -31,12 +31,13 @@ import {
 } from './twin/settings.ts';
 import type { NodeSettings, TwinArgs, TwinSettings } from './twin/settings.ts';
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url));
+/** The root directory of the repository. */
+const REPOSITORY_ROOT = fileURLToPath(new URL('..', import.meta.url));
 const EXIT_FAILED = 1;
 const EXIT_NOT_STARTED = 3;
 /**
- * How long the script waits for a node to start. A node normally starts in two seconds. The limit is generous, because
- * a start has taken a minute on a busy machine that ran Node.js for Windows under Wine.
+ * How long the script waits for a node to start. A start normally takes two seconds, but can take a minute on a busy
+ * machine.
  */
 const START_TIMEOUT_MS = 120_000;
 const START_POLL_INTERVAL_MS = 50;
@@ -94,7 +95,7 @@ async function runTwin(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number
 }
 
 function readEnvFile(name: string): { readonly file: string; readonly text: string } {
-  const file = path.resolve(ROOT, name);
+  const file = path.resolve(REPOSITORY_ROOT, name);
   try {
     return { file, text: readFileSync(file, 'utf8') };
   } catch (error) {
@@ -109,9 +110,9 @@ function readEnvFile(name: string): { readonly file: string; readonly text: stri
  * Creates the secret key that the nodes share. If the file already exists, the command `keygen` leaves it unchanged.
  */
 async function ensureClusterKey(keyFile: string): Promise<void> {
-  const keyDirectory = path.dirname(path.resolve(ROOT, keyFile));
+  const keyDirectory = path.dirname(path.resolve(REPOSITORY_ROOT, keyFile));
   mkdirSync(keyDirectory, { recursive: true, mode: 0o700 });
-  await NodeProcess.runCommand(ROOT, ['keygen', '--out', keyFile]);
+  await NodeProcess.runCommand(REPOSITORY_ROOT, ['keygen', '--out', keyFile]);
 }
 
 /**
@@ -203,7 +204,7 @@ async function startNode(
 ): Promise<void> {
   const recentLogLines: string[] = [];
   const child = new NodeProcess({
-    root: ROOT,
+    root: REPOSITORY_ROOT,
     envFile: node.file,
     env: envOverrides,
     onLine: (line) => {

@@ -64,6 +64,10 @@ const EXIT_CONTRADICTION = 3;
  */
 const MAX_INPUT_BYTES = 134_217_728;
 
+const INVALID_INPUT_ADVICE =
+  'Do not rely on this input. Check that it is the unedited JSON response of a node, such as a proof of a key, ' +
+  'or request it again. --help lists the accepted inputs.';
+
 /** The warning that follows the signer's id if the user has not named an expected signer. */
 const UNCHECKED_SIGNER_WARNING = ' (no --peer-id was given: make sure that you trust this node)';
 
@@ -210,6 +214,7 @@ function listContentKinds(json: unknown): readonly string[] {
 /** Prints why the input is invalid, and returns the exit code. */
 function reportInvalid(reason: string): number {
   console.log(`invalid: ${reason}`);
+  console.error(INVALID_INPUT_ADVICE);
   return EXIT_INVALID;
 }
 

@@ -2,7 +2,7 @@
  * Simulates the duplicate filter of gossip, so that each simulated host receives a batch of records only once.
  *
  * In a real cluster, every node remembers which messages it has seen. To save memory, the simulator instead keeps one
- * object for each batch, which stores two bytes for each host.
+ * shared object for each batch, which records the hosts that have seen it.
  *
  * libp2p's gossipsub identifies a message by its hash. Likewise, two batches with the same content are the same message
  * here, no matter which host publishes them.
@@ -17,8 +17,7 @@ import type { World } from './world.ts';
 export interface Batch {
   readonly records: readonly SignedRecord[];
   /**
-   * The host that waits for acknowledgements of this batch (`by`), and its `number` for the batch. Null if no host
-   * waits.
+   * Set if a host waits for acknowledgements of this batch. `by` is that host, and `number` identifies the batch there.
    */
   readonly awaited: AwaitedBatch | null;
   /** The encoded message. */
@@ -27,8 +26,8 @@ export interface Batch {
   readonly spread: BatchSpread;
   readonly publishedAt: number;
   /**
-   * For each host number, the incarnation in which the host saw the batch, or 0 if the host has never seen it. A host's
-   * incarnation number changes with every restart, so a restarted host has forgotten the batch, like a real node.
+   * A host's incarnation is a number that changes with every restart. For each host, this array holds the incarnation
+   * in which it saw the batch, or 0 if it never did. A restarted host has thus forgotten the batch, like a real node.
    */
   readonly seenInIncarnation: Uint16Array;
 }

@@ -1,18 +1,18 @@
 /**
  * Checks that the simulated nodes ("hosts") keep the project's promises, both during a run and after the cluster has
- * settled. The checks observe the hosts' inputs, events and disks, and compare them with an independent model of which
- * records must exist (record-log.ts). The first violation halts the simulation, because later events would prove
- * nothing.
+ * settled. The checks observe the hosts' inputs, events and disks. They compare them with the record log
+ * (record-log.ts), an independent model of which records must exist. The first violation halts the simulation.
  *
  * This file uses these terms:
- * - A record is a signed write of one key. A tombstone is the record of a delete or an expiry.
+ * - A record is a signed write of one key.
+ * - A tombstone is the record of a delete or an expiry. Its value is null.
  * - A dot is a record's author and sequence number. An honest author never uses a dot twice.
+ * - A record's context lists the earlier records that it is meant to replace.
  * - A record is live until another record of the same key replaces ("covers") it.
- * - The root is the Merkle root of a host's live records, and the core is the protocol's state machine.
- * - A record's context lists the earlier records that it is meant to replace. A tombstone has the value null.
- * - The true time is `EPOCH_MS + world.now`, which is the wall clock time at the start plus the virtual time since
- *   then.
+ * - A host's root is the Merkle root of its live records.
+ * - A host's core is its instance of the protocol's state machine.
  * - A fact is a key that a simulated client writes only once, so its expected value is always known.
+ * - The true time is `EPOCH_MS + world.now`: the start of the simulation plus the elapsed virtual time.
  */
 import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
@@ -41,7 +41,7 @@ import type { World } from './world.ts';
  *
  * - P1: No acknowledged write is lost.
  * - P2: Connected nodes converge to the same root.
- * - P3: The mode that a node reports names the transport that really carries its data.
+ * - P3: A node has two transports, and its "mode" correctly reports which of them carries its data.
  * - P4: One of the two transports is enough to replicate a write.
  * - P5: Concurrent writes to a key are all kept, and every node shows the same winner.
  * - P6: Only members take part, and a record without a valid signature is never accepted.
@@ -95,7 +95,7 @@ export class SimulationChecks implements HostObserver {
   readonly #options: CheckOptions;
   /** The numbers of the hosts that were restored from a backup, and that may therefore have lost records. */
   readonly #restoredHosts = new Set<number>();
-  /** The numbers of the hosts that are being revoked. Tombstones may be collected before these hosts have them. */
+  /** The numbers of the hosts that are being expelled from the cluster. They may miss tombstones. */
   readonly #revokedHosts = new Set<number>();
   /** For each host number, the furthest that the host's clock has ever been ahead of the true time. */
   readonly #maxClockLeadMsByHost = new Map<number, number>();
@@ -251,7 +251,10 @@ export class SimulationChecks implements HostObserver {
     this.#possiblyDeletedKeys.add(key);
   }
 
-  /** Registers that the simulation is about to sign a second record with the same dot. Either record may be lost. */
+  /**
+   * Registers that the simulation is about to sign a second record with this record's dot, as a dishonest author would.
+   * Both records are then exempt from the rule that records must not be lost.
+   */
   registerDoubleSigning(record: SignedRecord): void {
     this.#dotsSignedTwice.add(formatDot(record));
     this.#recordLog.exempt(record.id, 'signed-twice');
@@ -430,14 +433,15 @@ export class SimulationChecks implements HostObserver {
   }
 
   /**
-   * Checks P1 when a host starts to count a member for its quorums. Every later majority must take that member into
-   * account. If the host had already saved the member and now counts it anew, the host must have forgotten the member.
+   * Checks P1: a host must not forget a member that it has saved on its disk, because its majorities would then be too
+   * small. A host announces each member when it starts to count that member for quorums. A second announcement of a
+   * saved member therefore shows that the host had forgotten the member.
    */
   #checkNewlyCountedMember(host: Host, member: NodeId): void {
     const members = this.#membersByHost.get(host.number) ?? new Map<NodeId, { isSaved: boolean }>();
     this.#membersByHost.set(host.number, members);
 
-    // With a short absence limit, a silent member legitimately stops counting, and counts again when it returns.
+    // If `absenceMs` is short, a silent member legitimately stops counting, and is announced again when it returns.
     const canMembersTimeOut = this.#options.core.policy.absenceMs < LONGER_THAN_ANY_RUN_MS;
     const wasAlreadySaved = members.get(member)?.isSaved === true;
     if (wasAlreadySaved && !canMembersTimeOut)
@@ -456,8 +460,10 @@ export class SimulationChecks implements HostObserver {
   }
 
   /**
-   * Checks P5 for a new write, in two respects on which all other checks rely. The write must not replace a live record
-   * that its author did not know. And its timestamp must be late enough to replace the records that it lists as known.
+   * Checks P5 for a new write. All other checks rely on these two rules:
+   *
+   * - The write must not replace a live record that its author did not know.
+   * - The write's timestamp must be late enough to replace the known records in its context.
    */
   #checkCausalContext(host: Host, record: SignedRecord): void {
     const idsKnownToAuthor = this.#causalHistory.add(host.id, record);
@@ -495,7 +501,7 @@ export class SimulationChecks implements HostObserver {
     if (!isClockCorrect) return false;
     if (this.#dotsSignedTwice.has(formatDot(record))) return false;
 
-    // An author may rewrite its own record in order to correct a timestamp that was too late.
+    // An author that finds its own timestamp too far in the future rewrites the record with an earlier timestamp.
     const isCorrection = this.#recordLog
       .listEntries(record.key)
       .some((earlier) => isRewrittenBy(earlier.record, record));
@@ -508,6 +514,7 @@ export class SimulationChecks implements HostObserver {
       isExpiryTombstone(record) && record.dot.author === host.id && this.#recordLog.find(record.id) === null;
     if (!isNewExpiry) return;
 
+    // This is the latest time that the host's clock may ever have shown.
     const latestClockMs = EPOCH_MS + this.#world.now + this.#observeClock(host).maxLeadMs;
     for (const liveRecord of this.#recordLog.listRequiredRecords(record.key)) {
       if (!doesCover(record, liveRecord)) continue;
@@ -533,7 +540,7 @@ export class SimulationChecks implements HostObserver {
     const { isFullMesh, core } = this.#options;
     if (!isFullMesh || core.policy.graceMs < LONGER_THAN_ANY_RUN_MS) return;
 
-    // A tombstone that has been replaced, or that may be lost, can leave the disk without having been collected.
+    // A tombstone may also leave the disk because it was replaced or legitimately lost. That is not a collection.
     if (this.#findUnreplacedRecord(record.id) === null) return;
 
     const lackingHost = this.#getHosts().find((member) => {
@@ -574,7 +581,7 @@ export class SimulationChecks implements HostObserver {
   /** Checks P5: a host must refuse writes once it could have noticed that its clock disagrees with all other clocks. */
   #checkClockAllowsWrites(host: Host): void {
     const { offsetMs } = this.#observeClock(host);
-    // Two correct clocks may be off in opposite directions, hence the margin of twice the skew.
+    // The margin is twice the skew, because two correct clocks may be off in opposite directions.
     const isClockFarOff = Math.abs(offsetMs) > this.#options.core.maxTimestampLeadMs + 2 * MAX_CLOCK_SKEW_MS;
     const otherHosts = this.#getHosts().filter((other) => other !== host);
     const areOtherClocksCorrect = otherHosts.every(
@@ -625,7 +632,8 @@ export class SimulationChecks implements HostObserver {
     if (wait === null) return 1;
     if (typeof wait.need === 'number') return wait.need;
 
-    // In a large cluster, a host has only some members as peers (its active view), so its count of members is used.
+    // In a small cluster, `activeView` is null, and the host's peers are all the other members. In a large cluster, the
+    // peers are only a subset, so the host's own count of members is used.
     const hostCount = this.#getHosts().length;
     const { activeView, counted: countedMembers } = host.core.getMembersReport();
     const knownMemberCount = activeView === null ? host.core.getPeerReports().length + 1 : countedMembers;

@@ -66,8 +66,8 @@ export function parseCommand(args: readonly string[]): SimulatorCommand | string
     return result;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    // Commander exits with 0 after `--help`. It uses the code `commander.help` if it shows the help because of a
-    // mistake.
+    // The exit code 0 means that the user passed `--help`. The error code `commander.help` means that commander showed
+    // the help because of a mistake.
     if (error.exitCode === 0) return { do: 'help', text: helpText };
     if (error.code === 'commander.help') return 'unknown command, see --help';
     return error.message.replace(/^error: /, '').replaceAll('\n', ' ');

@@ -54,8 +54,8 @@ export function createHosts(world: World, plan: ClusterPlan): readonly Host[] {
   } = plan;
   const hosts: Host[] = [];
   const dependencies: HostDependencies = {
-    // The list is still empty here. The loop below fills it.
     world,
+    // This list is still empty. The loop below fills it.
     hosts,
     hostsById: new Map(),
     batches: new BatchRegistry(world, plan.hosts.length),
@@ -106,6 +106,7 @@ export function startHosts(
     topology: createTopology(seed, hostCount, null),
     wire: false,
     core: CORE_DEFAULTS,
+    // The extra field `flushMs` is ignored here.
     plantedBugs: behaviour,
     observer: null,
     keepsEvents: true,

@@ -20,7 +20,10 @@ function toCharacter(index: number): string {
   return String.fromCodePoint(codePoint);
 }
 
-/** The inverse of `toCharacter`. Given an inverse, fast-check also tries risky strings such as `__proto__`. */
+/**
+ * The inverse of `toCharacter`. fast-check needs it to build its list of risky strings, such as `__proto__`, from this
+ * generator.
+ */
 function toCharacterIndex(text: unknown): number {
   const codePoint = typeof text === 'string' ? text.codePointAt(0) : undefined;
   if (codePoint === undefined || String.fromCodePoint(codePoint) !== text)

@@ -4,8 +4,8 @@
  * Like a real node, the disk uses group commit. A flush takes virtual time, and the writes that arrive in the meantime
  * form the next group. A crash loses that next group. The group that is being flushed may or may not survive.
  *
- * Each record is stored under a serial number, which the protocol core assigns. A tombstone (the record of a delete)
- * that has been garbage-collected stays on the disk in a special form. All other stored records are called live.
+ * Each record is stored under a serial number, which the protocol core assigns. A tombstone is the record of a delete.
+ * When the core garbage-collects one, the disk keeps a copy that is marked as collected. All other records are live.
  */
 import type { Effect } from '../node/protocol/inputs-effects.ts';
 import type { SavedCoreState } from '../node/protocol/defaults.ts';

@@ -68,7 +68,7 @@ export class EventHeap {
     return earliestEvent;
   }
 
-  /** Moves the newly appended event towards the root, until its parent is not due later than the event itself. */
+  /** Moves the newly appended event towards the root for as long as it is due earlier than its parent. */
   #siftUp(event: ScheduledEvent): void {
     const events = this.#events;
     const dueTimes = this.#dueTimes;
@@ -121,7 +121,7 @@ export class EventHeap {
     dueTimes[index] = dueAt;
   }
 
-  /** Returns the index of the earliest among the children of one entry, given the index of the first child. */
+  /** Returns the index of the earliest event in a group of siblings, which begins at `firstIndex`. */
   #findEarliestSibling(firstIndex: number): number {
     const dueTimes = this.#dueTimes;
     const endIndex = Math.min(firstIndex + CHILDREN_PER_ENTRY, this.#events.length);

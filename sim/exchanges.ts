@@ -1,9 +1,11 @@
 /**
- * Simulates the requests and responses with which two hosts (simulated nodes) compare and transfer their records. An
- * exchange is one request together with its response. It travels over either lung (one of the node's two transports,
- * P2P or HTTP), and the requester's protocol core learns its result exactly once, as a response or as a failure.
+ * Simulates the requests and responses with which two simulated machines compare and transfer their records. An
+ * *exchange* is one request together with its response. It travels over one of the two transports, P2P or HTTP, which
+ * are called *lungs*.
  *
- * The simulation includes timeouts, the time to verify signatures, and optionally a limited bandwidth.
+ * Each machine runs a *core*, the real protocol logic of a node. The requester's core gets exactly one result for each
+ * request: a response or a failure. The simulation includes timeouts, the time to verify signatures, and optionally a
+ * limited bandwidth.
  */
 import type { LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
@@ -153,7 +155,8 @@ export class Exchanges {
       return;
     }
 
-    // The incarnation number changes when the machine is killed or restarted. The refusal is then dropped.
+    // The incarnation number changes when the requester is killed or restarted. A late "connection refused" is then
+    // ignored.
     const incarnationAtStart = requester.incarnation;
     world.sendRequest(requester.number, peer.number, 'http', () => {
       if (peer.isUp) {
@@ -281,7 +284,8 @@ export class Exchanges {
       this.#machine.step({ type: 'response-received', peer, lung, exchange, message });
     });
 
-    // If another page follows, an empty chunk lets the core know where that page starts before any record is verified.
+    // This empty chunk arrives at once, because the chunks above are only scheduled. It tells the core early where the
+    // next page starts.
     if (nextPageStart !== null) passChunkToCore([]);
   }
 

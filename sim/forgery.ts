@@ -33,6 +33,7 @@ export function createForgedBatch(
   kind: ForgeryKind,
   { author, sign, key, wallMs }: ForgedRecordOptions,
 ): Uint8Array {
+  // The sequence numbers are derived from the time, so that forgeries at different times use different numbers.
   const firstSequence = 1 + Math.floor(wallMs);
   const drafts = [0, 1, 2].map((index) =>
     createDraftRecord({

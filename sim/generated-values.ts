@@ -11,8 +11,8 @@ import { pickIntegerBelow, type Rng } from './rng.ts';
 export const MAX_TTL_MS = 315_576_000_000;
 
 /**
- * The characters that have a special meaning in a URL, in JSON or in an event stream, and the characters at the
- * boundaries of the ranges that UTF-8 encodes with the same number of bytes.
+ * The characters that have a special meaning in a URL, in JSON or in an event stream. Also the characters at which the
+ * length of the UTF-8 encoding changes, such as U+007F (one byte) and U+0080 (two bytes).
  */
 const SPECIAL_CHARACTER = fc.constantFrom(
   ...Array.from('/.%?#&=+ "\\\0\t\n\r\x7f\x80\u0301\u07ff\u0800\u2028\ud7ff\ue000\ufeff\ufffd\uffff'),

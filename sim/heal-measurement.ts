@@ -21,8 +21,8 @@ export interface HealTrial {
   /** The number of hosts that are cut off together. These are the hosts with the lowest numbers. */
   readonly cutOffCount: number;
   /**
-   * The number of records that the cut-off hosts miss, because the other hosts write them during the partition. Each
-   * cut-off host writes as many records as each of the other hosts.
+   * The number of records that the cut-off hosts miss, because the other hosts write them during the partition. All
+   * hosts write equally many records, including the cut-off hosts.
    */
   readonly missed: number;
   /** The rate of further writes after the partition has healed. The hosts take turns to write. */
@@ -95,7 +95,7 @@ export function measureHeal(trial: HealTrial): HealMeasurement {
   world.runTo(world.now + EXTRA_COUNTING_MS);
   stopWriting();
 
-  // The records that were new to a host are those that it had been missing.
+  // Divide each host's received records by its missing records. A record was missing if it was new to the host.
   const ratios = counter.receivedCounts.map(
     (count, hostNumber) => count / (counter.newRecordCounts[hostNumber] ?? 0),
   );
@@ -181,7 +181,7 @@ export class ReceivedRecordCounter implements HostObserver {
   readonly newRecordCounts: number[];
   /** Is called when host 0 finds that its state differs from a peer's state, and starts a repair with that peer. */
   onRepairStarted: (peerId: string) => void = () => {};
-  /** For each host number, how many of the records that were written before the heal the host has. */
+  /** For each host number, the number of stored records that were written before the partition healed. */
   readonly #preHealRecordCounts: number[];
   #isCounting = false;
 

@@ -124,7 +124,7 @@ export const EPOCH_MS = 1_767_225_600_000;
 /** How long a stopping host waits for the other members to acknowledge its shutdown notice. */
 const SHUTDOWN_NOTICE_TIMEOUT_MS = 1_000;
 
-/** The number that represents each type of input in the trace, whose hash shows whether two runs were identical. */
+/** The simulation records every input in a trace, to check that two runs are identical. These are the inputs' codes. */
 const INPUT_TRACE_CODES: Readonly<Record<Input['type'], number>> = {
   start: 1,
   timer: 2,
@@ -352,20 +352,22 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /**
-   * Kills the host, and starts it again with an empty store. A real node also saves its list of members in a separate
-   * file, which survives unless `keepsMemberFile` is false.
+   * Kills the host, and starts it again with an empty store. A real node keeps a copy of its member list in a file
+   * outside the store. `keepsMemberFile` states whether that file survives.
    */
   restartWithoutStore({ keepsMemberFile } = { keepsMemberFile: true }): void {
     const memberFile = keepsMemberFile ? this.#core.getMemberSnapshot() : null;
     this.kill();
     this.restore({ records: new Map(), meta: null });
-    // `counting` lists the members that counted towards quorums, and `heard` those that ever sent this host a message.
+
+    // `counting` lists the members that counted towards quorums.
     this.#recovery = { formerMembers: memberFile?.counting ?? [], isMemberListCurrent: memberFile !== null };
 
     const certificates = memberFile?.certificates ?? [];
     const savedCertificates = certificates
       .map((record) => verifyRecord(record))
       .filter((record) => record !== null);
+    // `heard` lists the members from which this host has ever received a message.
     const loss: RecordLoss = { atMs: this.getWallClockMs(), members: memberFile?.heard ?? null };
     this.start(loss, { savedCertificates });
   }
@@ -455,11 +457,11 @@ export class Host implements ExchangeMachine, HttpMachine {
     // A malicious host remembers each request, so that it can falsify the response later.
     if (input.type === 'request-received') this.falsifier?.rememberRequest(input);
 
-    // The core's `seeds` has nothing to do with random numbers. It is the number of peers in a node's settings.
     const configuredPeerCount = topology.http[this.number]?.length ?? 0;
     const now: StepContext = {
       wallMs: this.getWallClockMs(),
       monotonicMs: world.now * this.#clockRate,
+      // "Seeds" are the peers that a node's settings list.
       seeds: configuredPeerCount,
     };
     for (const effect of this.#stepCore(input, now)) this.#dispatchEffect(effect);
@@ -588,7 +590,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     }
     observer?.onDurable(this, addedRecords, removedRecords);
 
-    // Peers' long polls wait for this host's Merkle root to change, and may now get their responses.
+    // A peer's long poll is an HTTP request that waits until this host's Merkle root changes, as it now may have.
     this.http.releaseLongPolls(this.#core.state.getRoot());
   }
 
@@ -621,8 +623,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   /**
    * Creates the summary of this host's state (a beacon) for the response to an HTTP poll.
    *
-   * @param requesterRoot the Merkle root of the polling host. The beacon includes the version vector, which lists the
-   *   records that this host has seen, only if the two roots differ.
+   * @param requesterRoot the Merkle root of the polling host
    */
   #createBeacon(requesterRoot: Digest): Beacon {
     const { state } = this.#core;
@@ -634,8 +635,10 @@ export class Host implements ExchangeMachine, HttpMachine {
       isWatching: false,
       isResting: false,
       ...this.#core.syncFlags,
+      // The version vector lists the records that this host has seen. A requester with the same root does not need it.
       vector: state.getRoot() === requesterRoot ? null : copyVectorForPoll(state.vector),
     };
+    // The falsifier takes the receiver of the beacon, which is not known here.
     const unknownReceiver = null;
     return this.falsifier?.falsifyBeacon(honestBeacon, unknownReceiver) ?? honestBeacon;
   }

@@ -134,9 +134,7 @@ export class HttpLung {
     this.#pendingPolls.push(pendingPoll);
   }
 
-  /**
-   * Sends the peer's beacon back to this machine. If this machine restarts before the beacon arrives, it is ignored.
-   */
+  /** Sends the peer's beacon back to this machine. The beacon is ignored if this machine has restarted meanwhile. */
   #deliverResponse(peer: HttpMachine, ownRoot: Digest, onResponse: (beacon: Beacon) => void): void {
     const self = this.#self;
     const beacon = peer.http.#dependencies.createBeacon(ownRoot);

@@ -25,8 +25,8 @@ export function createImpostor(
   const forgeAcknowledgement = createAcknowledgementSigner(victim.id, (bytes) => attacker.sign(bytes));
   const refusedCount = 0;
 
-  // The response reports that all pushed records were stored: none was refused, and none had already been replaced
-  // (`covered`). A push requests no records, so `answered` and `records` are empty too.
+  // The response claims that all pushed records were stored: none was `refused`, and none was already outdated
+  // (`covered`). The fields `answered` and `records` are for requests that fetch records, so they are empty here.
   return (pushedRecords) => ({
     type: 'transferred',
     root: victim.core.state.getRoot(),

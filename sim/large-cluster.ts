@@ -1,9 +1,9 @@
 /**
  * Starts and drives large simulated clusters, for tests and for the measurements in scale-views.ts. A host is one
- * simulated node.
+ * simulated node. The world is the simulation, with its virtual time and its network.
  *
- * In a cluster of more than 16 members, each node keeps links to only a few neighbours, which are called its active
- * view (ADR 67). Every host knows all members and their URLs, and selects its own links as a real node does.
+ * In a cluster of more than 16 members, each node keeps links to only a few neighbours (ADR 67). Every host knows all
+ * members and their URLs, and selects its neighbours as a real node does.
  */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS, type Policy } from '../node/protocol/defaults.ts';
@@ -46,8 +46,8 @@ export function startLargeCluster(
 ): LargeCluster {
   const world = new World({ ...WORLD_DEFAULTS, seed });
   const totalCount = nodeCount + spareCount;
-  // With null as the number of links, every host knows every other host. A spare host gets its HTTP peers only when it
-  // joins.
+  // With `null` as its last argument, `createTopology` makes every host a peer of every other host. The HTTP lists
+  // leave out the spare hosts, which `startSpareHost` adds later.
   const httpPeersByHost = [...createTopology(seed, nodeCount, null).http];
   const p2pPeersByHost = createTopology(seed, totalCount, null).p2p;
   const allHosts = createHosts(world, {
@@ -78,7 +78,8 @@ export function startLargeCluster(
     startedHosts.push(newHost);
     newHost.start();
 
-    // Notify each running host that it can reach the new host over HTTP. A lung is one of a node's two transports.
+    // Notify each running host that it can reach the new host. `step` delivers an event, and `lung` names the
+    // transport.
     for (const host of runningHosts) {
       host.step({ type: 'link', peer: newHost.id, lung: 'http', state: 'up', reason: 'simulated' });
     }
@@ -104,7 +105,7 @@ export function measureTimeUntil(
   return isDoneInTime ? world.now - startedAt : null;
 }
 
-/** Returns whether the hosts have the same Merkle root, and each counts exactly `hosts.length` members as reachable. */
+/** Returns whether all hosts have the same data, and each of them reaches all the others. */
 export function areConvergedAndConnected(hosts: readonly Host[]): boolean {
   return (
     haveEqualRoots(hosts) && hosts.every(({ core }) => core.getMembersReport().reachable === hosts.length)

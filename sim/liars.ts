@@ -53,9 +53,9 @@ function createTrial(seed: number): MaliciousMemberTrial {
 }
 
 /**
- * Every fifth seed takes a lie from the table, and all other seeds use the random lie `anything`. The position in the
- * table advances every ten seeds, so each lie runs with one even and one odd seed, such as 10 and 15. It is therefore
- * tested with both cluster sizes.
+ * Every fifth seed takes a lie from the table. Seeds 10 and 15 share one lie, seeds 20 and 25 the next, and so on. Each
+ * lie thus runs with an even and an odd seed, and so with both cluster sizes. All other seeds use `anything`, which
+ * falsifies messages at random.
  */
 function selectLie(seed: number): LieName {
   const tableIndex = Math.floor(seed / 10) % LIE_NAMES.length;

@@ -201,9 +201,12 @@ function trySaveSchedule(file: string, schedule: Schedule): boolean {
 }
 
 function printSchedule({ seed, options, steps }: Schedule): void {
-  // `core` lists the hosts that are healed first, and `others` says whether the rest are cut off or dead meanwhile.
-  // `quality` describes the links, `degree` is their number per host, and `wire` is whether messages are really
-  // encoded.
+  // The less obvious options are:
+  // - `core`: the hosts that are healed first
+  // - `others`: whether the remaining hosts are cut off or dead meanwhile
+  // - `quality`: the quality of the network links
+  // - `degree`: the number of links per host
+  // - `wire`: whether messages are really encoded
   const { nodes, faultsMs, core, others, quality, degree, wire, overrides } = options;
   console.log(`schedule of seed ${seed}: ${nodes} nodes, ${faultsMs / 1_000} s, ${steps.length} steps`);
   console.log(`  core ${core.join(' ')}, others ${others}, wire ${wire}, degree ${JSON.stringify(degree)}`);

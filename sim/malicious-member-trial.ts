@@ -127,6 +127,7 @@ function startCluster(world: World, trial: MaliciousMemberTrial, observer: HostO
     wire: false,
     // Only admitted nodes are members.
     core: { ...CORE_DEFAULTS, policy: { ...CORE_DEFAULTS.policy, admission: 'key' } },
+    // No deliberate bug is switched on in the honest nodes.
     plantedBugs: {},
     observer,
     keepsEvents: false,
@@ -262,8 +263,7 @@ class Clients {
 function injectOrHealFault(world: World, honestHosts: readonly Host[], backups: Map<Host, DiskImage>): void {
   const host = pick(world.rng, honestHosts);
 
-  // The random number between 0 and 1 selects the action. If the host's state does not allow that action, a later
-  // branch may apply instead. Some numbers select no action.
+  // The random number between 0 and 1 selects the action. Some numbers select no action.
   const roll = world.rng();
   if (roll < 0.1) {
     // Heal the network.

@@ -61,9 +61,7 @@ const FIRST_POLL_GRACE_MS = 1_500;
 const MAX_CLOCK_READING_AGE_MS = 35_000;
 /** A host can be certain that its own clock is wrong only if it has readings from this many peers. */
 const MIN_CLOCK_READINGS = 3;
-/**
- * A host checks its clock at its next tick (its periodic timer) after the readings have arrived. This allows for it.
- */
+/** A host checks its clock only on a periodic timer (its tick), so it gets this long to react to a reading. */
 const CLOCK_CHECK_DELAY_MS = 1_000;
 /** A gap between two inputs is a stall if it is longer than both this many heartbeat intervals and this many ticks. */
 const STALL_THRESHOLD_HEARTBEATS = 1.6;
@@ -174,6 +172,7 @@ export class ModeChecker {
     if (lung !== 'p2p') return;
 
     if ('peer' in input) observations.lastP2pMessageRunningMs.set(input.peer, observations.runningMs);
+    // `suspectMs` is the silence after which a link is in doubt, but does not yet count as dead.
     if (silenceMs > this.#options.detector.suspectMs) {
       observations.p2pSteadySinceScaledMs = observations.scaledMs;
     }

@@ -16,7 +16,7 @@ export interface NetworkPaths {
   readonly oneWay: boolean;
 }
 
-/** An active cut, which drops all packets on some paths. Each mask has a 1 at the number of each included host. */
+/** An active cut, which drops all packets on some paths. In each mask, `mask[host]` is 1 if the host is included. */
 interface Cut {
   readonly fromMask: Uint8Array;
   readonly toMask: Uint8Array;

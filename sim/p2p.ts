@@ -56,7 +56,7 @@ const FRAME_BYTES = 4;
  * view. The value matches node/lungs/p2p/peers/active-view.ts.
  */
 const SURPLUS_LINK_LINGER_MS = 5_000;
-/** Surplus links are closed only if there are at least this many links to the active view, as in the real lung. */
+/** A machine keeps its surplus links until it has this many links to peers in its active view. */
 const MIN_WANTED_LINKS = 3;
 /**
  * The encoded size of a version vector's entry for one author with one range of sequence numbers. It has 32 bytes for
@@ -64,9 +64,8 @@ const MIN_WANTED_LINKS = 3;
  */
 const VECTOR_RANGE_BYTES = 45;
 /**
- * A version vector with up to this many ranges is sent whole. For a longer vector, the simulator counts one range per
- * author. That is the most that the real lung sends in a heartbeat after the receiver has got the whole vector
- * (node/lungs/p2p/streams/vector-parts.ts).
+ * A heartbeat carries the whole version vector if it has at most this many ranges. Of a longer vector, the real lung
+ * usually sends at most one range per author, so the simulator counts that many.
  */
 const MAX_WHOLE_VECTOR_RANGES = 64;
 
@@ -192,8 +191,7 @@ export class P2pLung {
   /** Registers a new link. It is called on both ends, whichever end has dialled. */
   handleLinkOpened(peer: P2pMachine): void {
     this.#linkedPeers.add(peer.number);
-    // The link may replace an earlier link, whose properties no longer apply. `#dial` marks an outbound link
-    // afterwards.
+    // Forget what was known about an earlier link to this peer.
     this.#outboundPeers.delete(peer.number);
     this.#lazyPeers.delete(peer.number);
     this.#self.step({ type: 'link', peer: peer.id, lung: 'p2p', state: 'up', reason: 'simulated' });
@@ -215,9 +213,8 @@ export class P2pLung {
       const shouldSkipLazyPeers = isForwarding && this.#activeView !== null;
       if (shouldSkipLazyPeers && this.#lazyPeers.has(peerNumber)) continue;
 
-      // The simulator always forwards, whereas real nodes forward nothing if all of them are linked with each other. A
-      // forwarded copy might thus not exist in reality. It counts in the totals, but is not recorded as an individual
-      // message.
+      // Real nodes skip forwarding if all of them are linked with each other, but the simulator always forwards. A
+      // forwarded copy therefore counts only in the traffic totals, and is not recorded as a message.
       if (isForwarding) world.traffic.addToTotals('batch', messageBytes);
       else world.traffic.recordMessage('batch', messageBytes, this.#self.number, peerNumber);
       batch.spread.transmissionCount += 1;

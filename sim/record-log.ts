@@ -1,14 +1,17 @@
 /**
  * Logs every record that was ever on a simulated disk, and computes which of those records the nodes must still have.
- * checks.ts uses the log as its test oracle, to check that no acknowledged write and no conflicting write is lost
- * (promises P1 and P5 in docs/DESIGN.md). The log is deliberately simple, and shares no code with the node's merging.
+ * checks.ts uses the log to check that no acknowledged write and no conflicting write is lost. The log is deliberately
+ * simple, and shares no code with the node's merging.
  *
- * A record is a signed write of one key. Its dot is its author and sequence number, and its context lists the dots of
- * the records that it replaces. Its timestamp is the field `stamp`. A tombstone is the record of a delete or an expiry.
- * A host is a simulated machine that runs one node.
+ * Terms:
+ * - A host is a simulated machine that runs one node.
+ * - A record is a signed write of one key. Its timestamp is the field `stamp`.
+ * - A dot identifies a record by its author and sequence number.
+ * - A record's context lists the dots of the records that it replaces.
+ * - A tombstone is a record that marks a key as deleted or expired.
+ * - Record B covers record A if B has A's dot in its context and has a greater timestamp.
  *
- * A record must survive until it is covered, which means that another record has its dot in the context and has a
- * greater timestamp. Three kinds of record are allowed to disappear earlier:
+ * A record must survive until another record covers it. Three kinds of record are allowed to disappear earlier:
  * - Records that existed only on disks that were then restored from older backups.
  * - Records whose author has signed two different records with the same dot.
  * - Records with a timestamp far in the future.
@@ -63,6 +66,7 @@ export class RecordLog {
     if (existingEntry !== undefined) {
       existingEntry.hostNumbers.add(hostNumber);
       existingEntry.isLostInRestore = false;
+      // The id does not depend on the signature, so two records with the same id can differ in their bytes.
       const hasSameBytes = Buffer.compare(existingEntry.record.bytes, record.bytes) === 0;
       return hasSameBytes ? null : existingEntry.record;
     }
@@ -102,7 +106,7 @@ export class RecordLog {
     }
   }
 
-  /** Allows the record to disappear for the given reason. */
+  /** Allows the record to disappear for the given reason. Null withdraws that permission. */
   exempt(id: RecordId, exemption: Exemption | null): void {
     const entry = this.#entryById.get(id);
     if (entry !== undefined) entry.exemption = exemption;
@@ -120,9 +124,10 @@ export class RecordLog {
   }
 
   /**
-   * Lists the records of the key that every node must have. If the key has no current value, a node may have
-   * garbage-collected the tombstones in the list. The tombstone of an expiry is never listed, because it may be
-   * collected even while the key has a value (ADR 59).
+   * Lists the records of the key that every node must have. Tombstones are special, because nodes garbage-collect them:
+   *
+   * - The tombstone of a delete is listed, but a node may lack it if the key has no current value.
+   * - The tombstone of an expiry is never listed, because a node may lack it even while the key has a value (ADR 59).
    */
   listRequiredRecords(key: string): readonly SignedRecord[] {
     const requiredEntries = this.listEntries(key).filter(
@@ -143,8 +148,9 @@ export function doesCover(successor: SignedRecord, record: SignedRecord): boolea
 }
 
 /**
- * Returns whether `successor` is a rewrite of `record`. An author that finds a wrong timestamp on its own record writes
- * the value again, with the old record in the context. In this case an earlier timestamp can replace a later timestamp.
+ * Returns whether `successor` corrects the timestamp of `record`. An author that finds a wrong timestamp on its own
+ * record writes the same value again, with the old record in the context. This rewrite replaces the old record even if
+ * its timestamp is earlier.
  */
 export function isRewrittenBy(record: SignedRecord, successor: SignedRecord): boolean {
   const hasSameAuthor = successor.dot.author === record.dot.author;
@@ -154,7 +160,7 @@ export function isRewrittenBy(record: SignedRecord, successor: SignedRecord): bo
 /** Returns whether the context of `successor` includes `record`. */
 export function hasInContext(successor: SignedRecord, record: SignedRecord): boolean {
   return successor.context.some((range) => {
-    // The wildcard author matches the records of all authors up to a time, which is stored in the field `sequence`.
+    // An `ALL_AUTHORS` range matches every record up to a certain time. Its `sequence` field holds that time in ms.
     if (range.author === ALL_AUTHORS) return range.sequence >= record.stamp.wallMs;
 
     // Any other range holds one author's sequence numbers, from just above `after` up to and including `sequence`.

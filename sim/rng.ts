@@ -25,8 +25,8 @@ export function createSeededRng(seed: number): Rng {
   let c = seedLowBits;
   let counter = seedHighBits === 0 ? 1 : seedHighBits;
 
-  // One round of sfc32, whose shift distances are part of the algorithm. `| 0` truncates a number to 32 bits, and `>>>
-  // 0` makes it unsigned.
+  // One round of sfc32. The shift distances are part of the algorithm.
+  // `| 0` truncates a number to 32 bits, and `>>> 0` makes it unsigned.
   const generateNext = (): number => {
     const output = (((a + b) | 0) + counter) | 0;
     counter = (counter + 1) | 0;

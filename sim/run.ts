@@ -1,17 +1,16 @@
 /**
  * Runs one schedule (schedule.ts) on a simulated cluster, and returns a report with the verdict. A run has four phases:
  *
- * 1. The writes and faults of the schedule are performed.
- * 2. A first group of hosts is healed. That group must converge while the other hosts stay disconnected or dead.
- * 3. All hosts are healed, and all must converge.
- * 4. If the schedule requires it, some hosts are revoked, which means that they are expelled from the cluster.
+ *   1. The writes and faults of the schedule are performed.
+ *   2. A first group of hosts is healed. That group must converge while the other hosts stay disconnected or dead.
+ *   3. All hosts are healed, and all must converge.
+ *   4. If the schedule requires it, some hosts are revoked, which means that they are expelled from the cluster.
  *
  * Throughout the run, checks.ts checks the system's promises, which docs/DESIGN.md numbers P1, P2 and so on. The first
  * violation halts the simulated world. A host's root is the Merkle root of its records, so hosts with equal roots have
  * the same records. All times in this file are virtual.
  *
- * The word "core" has two meanings. `host.core` and `CoreOptions` refer to a host's protocol core. In the schedule, the
- * report and the messages, the core is the first group of hosts.
+ * `host.core` is the state machine that implements a host's protocol, and `CoreOptions` are its settings.
  */
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import { SimulationChecks, type Violation } from './checks.ts';
@@ -196,6 +195,7 @@ class Simulation {
 
   /** Lets the first group converge without the other hosts. */
   #convergeFirstGroup(): void {
+    // The schedule calls the first group `core`. It is unrelated to `host.core`.
     const firstGroupNumbers = this.#schedule.options.core;
     const firstGroup = this.#hosts.filter((host) => firstGroupNumbers.includes(host.number));
     const otherHosts = this.#hosts.filter((host) => !firstGroupNumbers.includes(host.number));
@@ -281,7 +281,7 @@ class Simulation {
   #revokeOnAllMembers(members: readonly Host[], revokedHost: Host): boolean {
     this.#checks.registerRevocation(revokedHost);
 
-    // `members` includes every host except the revoked ones, so a higher count must include the revoked host.
+    // `members` holds all hosts that are not revoked. A member that counts more hosts still counts the revoked one.
     const isCountingRevokedHost = (member: Host): boolean =>
       member.core.getMembersReport().counted > members.length;
     const tryRevocation = (): boolean => {
@@ -301,7 +301,7 @@ class Simulation {
    * @returns A function that reconnects the hosts.
    */
   #isolateHosts(hosts: readonly Host[]): () => void {
-    // The given hosts are those outside the first group. If there are none, this phase already heals all hosts.
+    // The trace calls the first group "a core". If no hosts are isolated, that group consists of all hosts.
     this.#world.addToTrace(`healing ${hosts.length === 0 ? 'all' : 'a core'}`);
 
     const { options } = this.#schedule;

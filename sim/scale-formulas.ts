@@ -57,11 +57,13 @@ export function computeHeartbeatsPerSecond(linkCount: number, isIdle: boolean): 
 }
 
 /**
- * Returns the expected number of HTTP polls that a node sends per second.
+ * Returns the expected number of HTTP polls that a node sends per second. The node polls:
  *
- * A node polls its neighbours at a slow rate, and also up to as many other members as it can have neighbours. However,
- * it assumes that gossip does not reach a neighbour without a P2P link, and polls such a neighbour continuously. The
- * formula assumes that peers without a P2P link are as common among the neighbours as among all peers.
+ * - continuously, each neighbour to which it has no P2P link
+ * - slowly, all other neighbours
+ * - slowly, up to `MAX_RING_NEIGHBOURS` members that are not neighbours
+ *
+ * The formula assumes that peers without a P2P link are as common among the neighbours as among all peers.
  */
 export function computePollsPerSecond(linkedPeerCount: number, httpOnlyPeerCount: number): number {
   const peerCount = linkedPeerCount + httpOnlyPeerCount;
@@ -110,7 +112,7 @@ export function computeMetadataBytes(memberCount: number): number {
   };
 
   // The average covers one full copy, and the addenda up to the next full copy. Each addendum records one more write.
-  // The members write in turn, and the loop gives up after two rounds if no full copy has come by then.
+  // The members take turns to write, at most twice each.
   const fullCopy = simulateFlush();
   const flushSizes = [fullCopy.metadata.length];
   for (const author of [...memberIds, ...memberIds]) {

@@ -30,8 +30,8 @@ export interface ClusterMeasurementOptions {
   readonly degree: number;
   readonly seed: number;
   /**
-   * How long the cluster runs before the measurement begins. Links open within one redial interval, the nodes select
-   * P2P within one heartbeat, and they slow down their heartbeats after 5 idle seconds.
+   * How long the cluster runs before the measurement begins. The nodes need this time to connect and to settle. They
+   * slow down their heartbeats only after 5 idle seconds.
    */
   readonly warmUpMs: number;
   /** The duration of the phase without writes. */

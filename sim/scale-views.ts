@@ -131,7 +131,8 @@ export function measureViewCosts(nodeCount: number): ViewCosts {
     host?.write([{ key: `key/${writeIndex}`, value: '1' }], () => undefined);
     world.runTo(world.now + WRITE_INTERVAL_MS);
   }
-  // A spread records how far one batch of gossip has travelled. The copy excludes the batches of the later phases.
+  // A spread records how far one gossip message has travelled. The list is copied now, so that later writes are not
+  // counted.
   const spreads = [...world.traffic.spreads];
   const areWritesReplicated = haveEqualRoots(hosts) && writer.core.state.countKeys() === WRITE_COUNT;
 

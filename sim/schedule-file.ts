@@ -1,7 +1,9 @@
 /**
- * Converts a simulation schedule to and from the JSON files of the options `--save` and `--schedule`. A file is
- * validated as strictly as any other external input. The schemas mirror the types in schedule.ts, which document each
- * field. A host is the simulated machine of one node, and is identified by its number, starting at 0.
+ * Converts a simulation schedule to and from JSON. The simulator's option `--save` writes such a file, and `--schedule`
+ * reads it. A schedule lists the steps of one simulation, which are writes and faults.
+ *
+ * The schemas mirror the types in schedule.ts, which document each field. A host is the simulated machine of one node,
+ * and is identified by its number, starting at 0.
  */
 import { z } from 'zod';
 import { MAX_TTL_MS } from './generated-values.ts';
@@ -29,6 +31,7 @@ const hostListSchema = z.array(hostNumberSchema).max(MAX_HOSTS);
 const millisecondsSchema = z.number().min(0).max(MAX_TIME_MS);
 const probabilitySchema = z.number().min(0).max(1);
 const transportSchema = z.enum(['p2p', 'http']);
+/** The network paths that a fault affects. `lungs` lists the affected transports. */
 const pathsSchema = z.strictObject({
   from: hostListSchema,
   to: hostListSchema,
@@ -43,13 +46,16 @@ const linkQualitySchema = z.strictObject({
   reorder: probabilitySchema,
 });
 
+/** How many nodes must acknowledge a write, and how long the write waits for them. */
 const acknowledgementWaitSchema = z.strictObject({
   need: z.union([z.int().min(1).max(MAX_HOSTS), z.enum(['majority', 'all'])]),
   timeoutMs: millisecondsSchema,
 });
 
+/** `at` is the time of the step, in ms since the start of the simulation. */
 const commonStepFields = { id: z.int().min(0), at: millisecondsSchema };
 
+/** Optional variations of what a step writes: a prefix for its keys, a number for its values, and an expiry. */
 const writeContentFields = {
   keyText: z
     .string()
@@ -62,9 +68,12 @@ const writeContentFields = {
   ttlMs: z.int().min(1).max(MAX_TTL_MS).optional(),
 };
 
+/** `forMs` is the duration of the fault. */
 const timedFaultFields = { ...commonStepFields, forMs: millisecondsSchema };
 
+/** The field `do` is the kind of step. */
 const stepSchema = z.discriminatedUnion('do', [
+  // Writes values under `count` new keys.
   z.strictObject({
     ...commonStepFields,
     ...writeContentFields,
@@ -75,6 +84,7 @@ const stepSchema = z.discriminatedUnion('do', [
     bytes: z.int().min(0).max(60_000),
     wait: acknowledgementWaitSchema.nullable(),
   }),
+  // Makes several hosts write the same key at once.
   z.strictObject({
     ...commonStepFields,
     ...writeContentFields,
@@ -82,6 +92,7 @@ const stepSchema = z.discriminatedUnion('do', [
     hosts: hostListSchema,
     key: z.int().min(0),
   }),
+  // Deletes a key that the `facts` step with the id `fact` wrote.
   z.strictObject({
     ...commonStepFields,
     do: z.literal('delete'),
@@ -95,6 +106,7 @@ const stepSchema = z.discriminatedUnion('do', [
     paths: pathsSchema,
     byMs: millisecondsSchema,
   }),
+  // Kills and restarts the host. With `keepsSyncing`, a flush in progress still reaches the disk.
   z.strictObject({
     ...timedFaultFields,
     do: z.literal('kill'),
@@ -103,6 +115,7 @@ const stepSchema = z.discriminatedUnion('do', [
     backup: z.int().min(0).nullable(),
   }),
   z.strictObject({ ...commonStepFields, do: z.literal('backup'), host: hostNumberSchema }),
+  // Limits the host's disk to `room` more records.
   z.strictObject({
     ...timedFaultFields,
     do: z.literal('full'),
@@ -116,6 +129,7 @@ const stepSchema = z.discriminatedUnion('do', [
     host: hostNumberSchema,
     byMs: z.number().min(-MAX_TIME_MS).max(MAX_TIME_MS),
   }),
+  // Forces the host to use one transport.
   z.strictObject({
     ...timedFaultFields,
     do: z.literal('force'),
@@ -134,12 +148,14 @@ const stepSchema = z.discriminatedUnion('do', [
     host: hostNumberSchema,
     how: z.enum(IMPERSONATION_KINDS),
   }),
+  // Makes the host reuse a sequence number for a different record, which the host `to` receives.
   z.strictObject({
     ...commonStepFields,
     do: z.literal('equivocate'),
     host: hostNumberSchema,
     to: hostNumberSchema,
   }),
+  // Leaves only the transport `lung` working. The host `deaf` also cannot receive HTTP requests.
   z.strictObject({
     ...timedFaultFields,
     do: z.literal('one-lung'),
@@ -161,7 +177,9 @@ const scheduleSchema = z.strictObject({
     faultsMs: millisecondsSchema,
     budgetMs: millisecondsSchema,
     quality: z.strictObject({ p2p: linkQualitySchema, http: linkQualitySchema }),
+    // The mean number of links per host, or null if all hosts are linked.
     degree: z.int().min(2).max(64).nullable(),
+    // Whether messages are really encoded, instead of being passed as objects.
     wire: z.boolean(),
     hosts: z
       .array(
@@ -181,6 +199,7 @@ const scheduleSchema = z.strictObject({
       admission: z.enum(['key', 'open']).optional(),
       fullMeshMax: z.int().min(2).optional(),
     }),
+    // After the faults, the `core` hosts recover first. Meanwhile the `others` are disconnected or dead.
     core: hostListSchema.min(2),
     others: z.enum(['cut', 'dead']),
     revocations: z.int().min(0).max(MAX_HOSTS).optional(),
@@ -223,7 +242,6 @@ export function parseScheduleFile(text: string): Schedule | string {
   const { options, steps } = schedule;
   if (options.hosts.length !== options.nodes) return 'options.hosts: not one for each node';
 
-  // `core` lists the hosts that are healed first after the faults.
   const hostNumbers = [...options.core, ...steps.flatMap(listHostNumbers)];
   if (hostNumbers.some((hostNumber) => hostNumber >= options.nodes)) return 'a step names an unknown host';
   return schedule;
@@ -235,7 +253,6 @@ function listHostNumbers(step: Step): readonly number[] {
   if ('host' in step) hostNumbers.push(step.host);
   if ('hosts' in step) hostNumbers.push(...step.hosts);
   if ('to' in step) hostNumbers.push(step.to);
-  // `deaf` is a host that cannot receive HTTP requests.
   if ('deaf' in step && step.deaf !== null) hostNumbers.push(step.deaf);
   if ('paths' in step) hostNumbers.push(...step.paths.from, ...step.paths.to);
   return hostNumbers;

@@ -71,15 +71,18 @@ const MAX_PARTIAL_MESH_WRITERS = 16;
 /** The number of links per host in a partial mesh. The mesh of libp2p's gossipsub has 6 to 12. */
 const PARTIAL_MESH_DEGREE = 8;
 /**
- * In a larger cluster, nearly all simulated events are heartbeats. Such a cluster therefore gets a heartbeat interval
- * that is 4 times as long as the default, and an interval for periodic work (a tick) that is 2.5 times as long.
+ * In a cluster with more hosts than this, nearly all simulated events are heartbeats. To save time, such a cluster uses
+ * the two longer intervals below, for heartbeats and for periodic work (ticks).
  */
 const MAX_HOSTS_AT_DEFAULT_PACE = 500;
 const SLOW_HEARTBEAT_INTERVAL_MS = 1_000;
 const SLOW_TICK_INTERVAL_MS = 250;
 /** The largest number of hosts that are restored from a backup in one run. */
 const MAX_RESTORED_HOSTS = 4;
-/** Larger clusters get no revocations, because each takes seconds in which all hosts' heartbeats are simulated. */
+/**
+ * Larger clusters get no revocations. A revocation takes seconds of virtual time, and simulating the heartbeats of many
+ * hosts for that long is slow.
+ */
 const MAX_HOSTS_FOR_REVOCATIONS = 9;
 
 /** The time before the first write or fault, in which the hosts start, connect and begin to use P2P. */
@@ -88,8 +91,8 @@ const DEFAULT_FAULT_PHASE_MS = 60_000;
 /** The time limit for the hosts to converge after the faults have ended. */
 const CONVERGENCE_BUDGET_MS = 30_000;
 /**
- * The time limit for a run with clock jumps. Timestamps from a clock that was ahead are refused for a minute, and an
- * anti-entropy session (a repair between two hosts) may wait for another half minute.
+ * The longer time limit for a run with clock jumps. Hosts refuse the records from a clock that was ahead for a minute,
+ * and may then wait another half minute before they fetch those records.
  */
 const CONVERGENCE_BUDGET_AFTER_CLOCK_JUMP_MS = 120_000;
 /** The length of the period in which only one lung works. */
@@ -124,8 +127,8 @@ const TTL_RANGES_MS = [
   { min: 1, max: MAX_TTL_MS },
 ];
 
-// A run uses several independent random generators. The simulated network is seeded with the run's seed itself, and the
-// others with `seed * 4` plus an offset. The offset 2 is used in topology.ts.
+// A run uses several independent random generators. Each is seeded with `seed * 4` plus its own offset, so that they
+// differ from each other. topology.ts uses the offset 2.
 const RARE_EVENTS_SEED_OFFSET = 1;
 const MAIN_SEED_OFFSET = 3;
 /** This offset is so large that no other generator of any run has the same seed. */
@@ -220,6 +223,7 @@ function generateScheduleOptions(
     wire: usesRealEncoding,
     hosts,
     overrides,
+    // Here `core` means the group of hosts that is healed first, not the protocol core.
     core: firstHealedHosts,
     others: stateOfOtherHosts,
   };
@@ -251,8 +255,8 @@ function generateCoreOverrides(
   // This random number is not used. Without the call, the seeds that tests refer to would give other schedules.
   if (isFullMesh) rng();
 
-  // With `key`, hosts admit each other with certificates, like real nodes. A large cluster does without that, because
-  // it would dominate the run time.
+  // In the admission mode `key`, hosts admit each other with certificates, like real nodes. That would be too slow to
+  // simulate in a large cluster.
   if (isFullMesh) overrides.admission = 'key';
 
   const beatMs = fixedOptions.beatMs ?? (needsSlowPace ? SLOW_HEARTBEAT_INTERVAL_MS : null);
@@ -376,7 +380,7 @@ function generateWrites(rng: Rng, options: ScheduleOptions, writesPerSecond: num
       const count = 5 + pickIntegerBelow(rng, 20);
       const gapMs = roundToThousandths(5 * rng());
       steps.push({ do: 'facts', at, host, count, gapMs, bytes, wait: null });
-      // An extra pause after the burst, of half the usual pause for each fact, keeps the rate close to the target.
+      // An extra pause of half the usual 1,000 ms per write partly offsets the burst's effect on the average rate.
       at += (500 * count) / writesPerSecond;
     } else if (roll < WRITE_THRESHOLDS.sharedKey) {
       steps.push({ do: 'share', at, hosts: [host], key: pickIntegerBelow(rng, SHARED_KEY_COUNT) });
@@ -455,7 +459,7 @@ function generateQuietPeriod(rng: Rng, options: ScheduleOptions): QuietPeriod | 
 
   const at = Math.round(pickBetween(rng, WARM_UP_MS + LINK_RECOVERY_MS, faultsMs - ONE_LUNG_MS));
   const workingLung = pick(rng, ['p2p', 'http'] as const);
-  // A host behind a firewall can send HTTP requests, but cannot receive any.
+  // A host behind a firewall can send HTTP requests, but cannot receive any. The step calls such a host `deaf`.
   const hasFirewall = workingLung === 'http' && flipCoin(rng, 0.5);
   const firewalledHost = hasFirewall ? pickIntegerBelow(rng, hostCount) : null;
   const writer = pickIntegerBelow(rng, hostCount);
@@ -578,6 +582,7 @@ function generateFault(rng: Rng, targets: FaultTargets, at: number, forMs: numbe
     const doesFlushComplete = flipCoin(rng, 0.5);
     // `assignIds` replaces the placeholder 0 with the id of the host's first backup, if that comes before the kill.
     const backup = isRestored ? 0 : null;
+    // In `keepsSyncing`, "sync" means flushing to disk (fsync), not replication.
     return { do: 'kill', at, forMs, host: killedHost, keepsSyncing: doesFlushComplete, backup };
   }
 

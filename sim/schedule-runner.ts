@@ -40,9 +40,8 @@ interface WriteContent {
 }
 
 /**
- * The step `one-lung` cuts one lung, and then makes test writes to check the other lung. This is the delay before the
- * first test write. It allows for the switch of the lung, which may take 1.5 s, and for HTTP polls that have slowed
- * down.
+ * The step `one-lung` cuts one lung, and makes test writes to check the other lung. The writes begin after this delay,
+ * which gives the hosts time to switch lungs (up to 1.5 s) and to poll over HTTP again.
  */
 const TEST_WRITE_DELAY_MS = 3_500;
 /** A test write must reach every host within this time, plus an allowance for bad links. */
@@ -193,8 +192,8 @@ export class ScheduleRunner {
     onAcknowledged?: () => void,
   ): void {
     const { checks } = this.#dependencies;
-    // A restore from a backup may destroy copies of the write. The checks compare this count to notice a restore while
-    // the write is in progress.
+    // Restoring a backup may destroy copies of the write. If this count has changed when the write is acknowledged, the
+    // checks know that a restore happened in between.
     const restoreCountAtStart = checks.restoreCount;
     const checkExpiryTimes = checks.prepareLifetimeCheck(host, content.ttlMs);
     this.#attemptedWriteCount += keys.length;
@@ -232,7 +231,7 @@ export class ScheduleRunner {
 
   /** Deletes the first key of an earlier `facts` step, provided that the host has a value for that key. */
   #deleteFact(step: StepOfKind<'delete'>): void {
-    // The earlier step may be missing, because shrinking a schedule removes steps.
+    // The earlier step may have been removed when a failing schedule was reduced to a smaller one.
     const factsStep = this.#schedule.steps.find(({ id }) => id === step.fact);
     if (factsStep?.do !== 'facts') return;
 
@@ -370,6 +369,7 @@ export class ScheduleRunner {
 
     const allHostNumbers = hosts.map((host) => host.number);
     const lungToCut: LungName = workingLung === 'p2p' ? 'http' : 'p2p';
+    // All hosts are both senders and receivers, so this one-way cut covers both directions.
     const endCut = faults.cut({ from: allHostNumbers, to: allHostNumbers, lungs: [lungToCut], oneWay: true });
     this.#scheduleHeal(durationMs, endCut);
     if (firewalledHostNumber !== null) {
@@ -377,8 +377,8 @@ export class ScheduleRunner {
       this.#scheduleHeal(durationMs, removeFirewall);
     }
 
-    // The time limit applies only if all hosts are linked directly, and if the fault outlasts a test write. `degree` is
-    // the mean number of links per host, or null if the links are not limited.
+    // Test writes are made only if all hosts are linked directly, and if the cut lasts long enough for a write to
+    // arrive. `degree` is the mean number of links per host, or null if all hosts are linked.
     const { quality, degree } = this.#schedule.options;
     const deliveryLimitMs = DELIVERY_LIMIT_MS_BY_LUNG[workingLung] + computeAllowanceMs(quality[workingLung]);
     const isFullMesh = degree === null;

@@ -28,8 +28,8 @@ export interface ScheduleOptions {
   /** The duration of the fault phase, including the startup of the hosts. All faults end with this phase. */
   readonly faultsMs: number;
   /**
-   * The time limit for convergence after the fault phase. The hosts that are healed first (see `core`) must converge
-   * within this limit. Then all hosts must converge within the same limit.
+   * The time limit for convergence after the fault phase. The hosts are healed in two rounds: first those listed in the
+   * field `core`, and then the rest. The limit applies to each round.
    */
   readonly budgetMs: number;
   /** The quality of the links on each lung. */
@@ -81,8 +81,8 @@ export interface AcknowledgementWait {
 }
 
 /**
- * The limit for `WriteContentOptions.keyText`. A key has at most 512 bytes, and needs the rest for the suffix that
- * makes it unique.
+ * The limit for `WriteContentOptions.keyText`. A key has at most 512 bytes. The remaining 22 bytes are for the suffix
+ * that makes the key unique.
  */
 export const MAX_KEY_TEXT_BYTES = 490;
 
@@ -167,9 +167,7 @@ type StepAction =
       readonly host: number;
       /** A host that can send HTTP requests but cannot receive any, as behind a firewall, or null if there is none. */
       readonly deaf: number | null;
-      /**
-       * The host makes this many writes in the course of one second, and each must arrive in time. The default is 1.
-       */
+      /** How many writes `host` makes per second. The default is 1. */
       readonly perSecond?: number;
     };
 

@@ -1,9 +1,9 @@
 /**
- * Saves memory in a simulation by letting all hosts share one object for each record.
+ * Saves memory in a simulation by letting all simulated nodes share one object for each record.
  *
- * A node keeps its records as packed bytes, and normally creates an object whenever it reads a record. A simulated host
- * first looks for that object in this index. It creates its own object only if the index has none with the same bytes
- * (node/protocol/state/memory/packed-records.ts).
+ * A real node keeps its records as packed bytes, and creates an object whenever it reads a record. A simulated node
+ * first looks for the record in the index that this file defines. It creates its own object only if the index has none
+ * with the same bytes (see node/protocol/state/memory/packed-records.ts).
  */
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { SharedRecordLookup } from '../node/protocol/state/memory/packed-records.ts';

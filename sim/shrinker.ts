@@ -118,8 +118,8 @@ function removeHosts({ getBest, tryCandidate }: ShrinkSearch): void {
 /**
  * Returns a copy of the schedule without the host. The hosts with higher numbers move down by one.
  *
- * @returns The copy, or null if too few hosts would remain in `options.core`. That is the group of hosts which is
- *   healed first after the fault phase.
+ * `options.core` lists the hosts that are healed first after the fault phase. The result is null if too few of them
+ * would remain.
  */
 function removeHostFromSchedule(schedule: Schedule, removedHost: number): Schedule | null {
   const { options, steps, ...otherFields } = schedule;
@@ -149,6 +149,7 @@ function removeHostFromStep(step: Step, removedHost: number): Step | null {
     case 'delay':
       return { ...step, paths: removeHostFromPaths(step.paths, removedHost) };
     case 'equivocate':
+      // The malicious `host` sends conflicting records, and `to` is a host that receives one of them.
       if (step.host === removedHost || step.to === removedHost) return null;
       return { ...step, host: renumberHost(step.host, removedHost), to: renumberHost(step.to, removedHost) };
     case 'one-lung': {
@@ -211,7 +212,8 @@ function tryShorteningStep({ getBest, tryCandidate }: ShrinkSearch, stepIndex: n
 function createShorterStep(step: Step): Step | null {
   switch (step.do) {
     case 'facts':
-      // This step writes `count` keys with `bytes` bytes of padding each. It may also wait for acknowledgements.
+      // The step `facts` writes `count` keys with `bytes` bytes of padding each. With `wait`, it also waits for
+      // acknowledgements.
       if (step.wait !== null) return { ...step, wait: null };
       if (step.count > 1) return { ...step, count: Math.ceil(step.count / 2) };
       return step.bytes > 0 ? { ...step, bytes: 0 } : null;
@@ -262,7 +264,7 @@ function simplifyOptions({ getBest, tryCandidate }: ShrinkSearch): void {
     { overrides: {} },
     { hosts: hostsWithExactClocks },
     { hosts: hostsWithFastDisks },
-    // Only disconnect the hosts outside `core` instead of killing them.
+    // While the `core` hosts heal, only disconnect the other hosts instead of killing them.
     { others: 'cut' },
     // Heal all hosts at once.
     { core: allHostNumbers },

@@ -66,7 +66,7 @@ export function startMultiSiteCluster({
     seed,
     // Each host flushes its disk in 1 ms, and has an exact clock.
     hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    // With the degree null, every host links with every other host.
+    // Null links every host with every other host.
     topology: createTopology(seed, nodeCount, null),
     // Messages are passed as objects instead of being encoded, which is faster.
     wire: false,
@@ -92,7 +92,7 @@ export function measureInterSiteTraffic(
   const { world, hosts, getSiteNumber } = startMultiSiteCluster(options);
   world.runTo(world.now + SETTLE_MS);
 
-  // The kinds of message are heartbeats, gossip batches, acknowledgements, sync requests, their responses, and polls.
+  // `beat` is a heartbeat, and `batch` is gossip. `ask` and `answer` are the requests and responses of state repair.
   const bytesPerSecond = { beat: 0, batch: 0, ack: 0, ask: 0, answer: 0, poll: 0 };
   world.traffic.onMessage = (kind, bytes, from, to) => {
     if (getSiteNumber(from) !== getSiteNumber(to)) bytesPerSecond[kind] += (bytes * 1_000) / MEASUREMENT_MS;

@@ -41,18 +41,18 @@ export interface RunStats {
   readonly sessions: number;
   /** The number of round trips in those sessions. */
   readonly roundTrips: number;
-  /** The number of anti-entropy sessions from the end of the last fault until all hosts had the same state. */
+  /**
+   * The number of anti-entropy sessions during healing, which lasts from the end of the last fault until all hosts have
+   * the same state.
+   */
   readonly healSessions: number;
-  /** The total size of all messages in the same period. */
+  /** The total size of all messages during healing. */
   readonly healBytes: number;
   /** How many events of each type the nodes have emitted. */
   readonly events: Readonly<Partial<Record<LatticeEvent['type'], number>>>;
 }
 
-/**
- * Collects the statistics of the simulated world and its hosts. The last three arguments are copied into the fields
- * `writes`, `healSessions` and `healBytes`.
- */
+/** Collects the statistics of the simulated world and its hosts. Each host runs one node. */
 export function computeRunStats(
   world: World,
   hosts: readonly Host[],

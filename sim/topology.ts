@@ -22,15 +22,15 @@ const RING_DEGREE = 2;
 const ATTEMPTS_PER_CHORD = 4;
 
 /**
- * Creates a topology in which each host has the same peers over HTTP as over P2P. If a host knew further members over
- * HTTP, it would assume that gossip does not reach them, and would poll them continuously forever.
+ * Creates a topology in which each host has the same peers over HTTP as over P2P. A peer that was known only over HTTP
+ * would be polled constantly, because the host would assume that gossip does not reach it.
  *
  * @param degree The mean number of links per host, which must be at least 2, or null for a full mesh.
  */
 export function createTopology(seed: number, nodeCount: number, degree: number | null): Topology {
   if (degree === null) return createFullMesh(nodeCount);
 
-  // Other parts of the simulation derive their random numbers from `seed` too. This formula gives the topology its own.
+  // The seed is transformed so that the topology gets different random numbers than the rest of the simulation.
   const rng = createSeededRng(seed * 4 + 2);
   // Only the P2P mesh is used. The HTTP mesh is discarded, so it gets the smallest degree.
   const { p2p } = createPartialMesh(nodeCount, degree, RING_DEGREE, rng);

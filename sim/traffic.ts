@@ -35,7 +35,7 @@ export interface BatchSpread {
   lastDeliveryAt: number;
 }
 
-/** Observes one message. `from` and `to` are host numbers, and `lung` is the transport. */
+/** Observes one message. `from` and `to` are host numbers. `lung` is the transport that carried it, P2P or HTTP. */
 type MessageObserver = (kind: MessageKind, bytes: number, from: number, to: number, lung: LungName) => void;
 
 /** A random sample of 10,000 batches gives the 99th percentile of a long run within a few percent. */
@@ -64,8 +64,8 @@ export class Traffic {
   }
 
   /**
-   * Adds a message to the totals without reporting it to `onMessage`. This is for forwarded copies of a batch, which
-   * real nodes do not send if all of them are linked with each other.
+   * Adds a message to the totals without reporting it to `onMessage`. The simulator uses this when a host forwards a
+   * batch, because a real node would not always send that copy.
    */
   addToTotals(kind: MessageKind, bytes: number): void {
     const totals = this.counts[kind];

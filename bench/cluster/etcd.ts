@@ -22,7 +22,9 @@ const POLL_INTERVAL_MS = 50;
 const NO_LEADER = -1;
 const VALUE_BASE64 = toBase64(SAMPLE_VALUE_JSON);
 
-/** The fields that we use of the response from `/v3/maintenance/status`. etcd sends 64-bit numbers as strings. */
+/**
+ * The response from `/v3/maintenance/status`, reduced to the fields that we use. etcd sends 64-bit numbers as strings.
+ */
 interface MemberStatus {
   readonly header: { readonly member_id: string };
   /** The id of the leader. It is absent if the member knows no leader. */
@@ -78,8 +80,7 @@ export async function startEtcd(
       'initial-advertise-peer-urls': toLoopbackUrl(getElementAt(advertisedPorts, memberIndex)),
       'initial-cluster': advertisedPorts.map((port, i) => `m${i}=${toLoopbackUrl(port)}`).join(','),
       logger: 'zap',
-      // The benchmark of the ledger (our sample payment application) sends up to 1,000 transfers in one transaction.
-      // Each transfer writes three keys.
+      // One benchmark sends up to 1,000 payments in one transaction, and each payment writes three keys.
       'max-txn-ops': '3000',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);

@@ -11,8 +11,8 @@ import type { ClusterUnderTest } from './cluster-under-test.ts';
 const CONVERGENCE_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 20;
 /**
- * Polling for a write adds load to the servers, so only every sixth write is timed. Writes may go to the five servers
- * in turn. With every fifth write, all timed writes would then go to the same server.
+ * Timing a write adds load to the servers, so only every sixth write is timed. The number must not be a multiple of
+ * five. Writes may rotate over five servers, and all timed writes would then go to the same server.
  */
 const WRITES_PER_TIMED_WRITE = 6;
 /** Between two polls, a reader waits for this fraction of the write's age, so that it does not flood a slow server. */

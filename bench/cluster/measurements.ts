@@ -28,8 +28,8 @@ const SPREAD_SERVER_INDEXES = Array.from({ length: CLIENT_COUNT }, (_, i) => i %
 
 const IDLE_KEY_COUNT = 1_000;
 /**
- * How long the clusters stay idle. The first half is not measured, because our nodes use it to slow down their
- * heartbeats, and V8 uses it to shrink their heaps.
+ * How long the clusters stay idle. The first half is not measured, because the processes are still settling: our nodes
+ * slow down their heartbeats, and V8 shrinks their heaps.
  */
 const IDLE_MS = 20_000;
 
@@ -45,7 +45,7 @@ const REPLICATION_WRITE_INTERVAL_MS = 10;
  */
 const OUTAGE_WRITE_INTERVAL_MS = 20;
 const LOAD_BEFORE_FAULT_MS = 1_000;
-/** A fault lasts long enough for etcd to elect a new leader, which etcd does after 1 to 2 s without a leader. */
+/** This is long enough for etcd to elect a new leader, which takes 1 to 2 s. */
 const FAULT_MS = 4_000;
 
 /**

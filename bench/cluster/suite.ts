@@ -71,7 +71,7 @@ async function run(options: Options, context: SuiteContext): Promise<readonly Re
   context.reportProgress('building the node');
   const build = await buildNode(context.sandbox);
 
-  // The light load is measured first, while no other cluster is running.
+  // The measurement under light load starts its own clusters. It runs first, while no other cluster is running.
   const lightLoadRows = options.only.includes('light') ? await measureLightLoad(build, hasEtcd, context) : [];
   const isOnlyLightLoadSelected = options.only.every((name) => name === 'light');
   if (isOnlyLightLoadSelected) return lightLoadRows;

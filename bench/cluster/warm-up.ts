@@ -46,7 +46,7 @@ export async function warmUp(
 }
 
 /**
- * Decides whether the write rate is still rising, by comparing the last third of the rounds with the third before it.
+ * Decides whether the write rate is still rising, by comparing the last third of the rounds with the middle third.
  * Medians are compared so that single outliers have no effect. The thirds become longer as the warm-up continues, so
  * even a slow rise is detected.
  *
@@ -57,8 +57,8 @@ export function computeWarmUpState(writeRates: readonly number[]): WarmUpState {
 
   const roundsPerThird = Math.floor(writeRates.length / 3);
   const lastThird = writeRates.slice(-roundsPerThird);
-  const previousThird = writeRates.slice(-2 * roundsPerThird, -roundsPerThird);
-  if (computeMedian(lastThird) < MIN_RISE_FACTOR * computeMedian(previousThird)) return 'steady';
+  const middleThird = writeRates.slice(-2 * roundsPerThird, -roundsPerThird);
+  if (computeMedian(lastThird) < MIN_RISE_FACTOR * computeMedian(middleThird)) return 'steady';
 
   return writeRates.length < MAX_ROUNDS ? 'rising' : 'out of time';
 }

@@ -118,8 +118,8 @@ async function run(options: Options, context: SuiteContext): Promise<readonly Re
 }
 
 /**
- * Compares the write rates and the idle memory. Each pair of measurements uses new clusters. V8 compiles the same build
- * differently in each process, so a single cluster would bias all measurements in the same direction.
+ * Compares the write rates and the idle memory. Each pair of measurements uses new clusters, because V8 optimises each
+ * process differently. One lucky or unlucky cluster would otherwise bias all measurements.
  */
 async function compareWritesAndMemory(
   builds: Pair<NodeBuild>,

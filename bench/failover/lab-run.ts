@@ -1,9 +1,8 @@
 /**
  * Runs fault-injection steps on a cluster of five nodes, for the benchmark suites `failover` and `compare`.
  *
- * The chaos lab (the fault-injection package in chaos/) performs the run. All times are measured by the clients and the
- * status observer of the gate, which is the lab's plug-in for our cluster. The gate's code calls that cluster the
- * "lattice".
+ * The chaos lab, our fault-injection package, performs the run and measures the times. Its *target* describes the
+ * system under test. Here that is the "lattice", our key-value cluster.
  */
 import { getSeriesName } from '../../chaos/core/history/measurement-names.ts';
 import type { RunResults } from '../../chaos/core/run/results.ts';
@@ -39,9 +38,9 @@ const MAX_PRINTED_REASONS = 3;
 /**
  * The intervals of the lab's requests to the nodes.
  *
- * The lab measures times by polling the nodes' status, and by reading newly written keys (`facts`). A measured time can
- * be too long by one polling interval, so these two intervals are shorter than the gate's defaults. The other clients,
- * which run scripts and random operations, have longer intervals than by default.
+ * The lab measures times by polling the nodes' status, and by reading newly written keys (`facts`). Both intervals are
+ * short, because a measured time can be too long by one interval. Scripts and random operations are not measured, so
+ * they run less often than by default.
  */
 const REQUEST_INTERVALS = {
   'status-every': '50ms',

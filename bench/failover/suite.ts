@@ -35,8 +35,11 @@ interface Options {
 type ClusterSetup = Pick<LabRunOptions, 'backend' | 'build'>;
 
 /**
- * The scenario step of each measured fault, by the fault's name in the result table. A black hole silently drops the
- * packets of the P2P transport, and `both-cut` drops those of both transports. `'one'` selects one random node.
+ * The faults to measure, as steps for the chaos lab (our fault-injection tool). A step hits `'one'` random node, starts
+ * `after` a pause, and lasts `for` the given time.
+ *
+ * `black-hole` silently drops the node's P2P packets, and `one-way` drops only the incoming ones. `both-cut` drops the
+ * packets of both transports.
  */
 const FAULT_STEPS = {
   'black-hole': P2P_BLACK_HOLE_STEP,
@@ -45,6 +48,7 @@ const FAULT_STEPS = {
   kill: { kill: 'one', after: '1s', for: '1s' },
   freeze: { freeze: 'one', after: '1s', for: '3s' },
 };
+
 /** A new node is several times slower until V8 has compiled its code, so this initial time is not measured. */
 const WARM_UP_MS = 10_000;
 const GOSSIP_MEASUREMENT_MS = 10_000;
@@ -108,16 +112,15 @@ async function measureFaults(
 /** Measures the time from the acknowledgement of a write until it is readable on all nodes, without any fault. */
 async function measureGossip(setup: ClusterSetup, context: SuiteContext): Promise<readonly ResultRow[]> {
   context.reportProgress('writes without a fault');
-  // LATTICE describes the system under test, our key-value cluster, to the chaos lab.
-  // The timeline receives every operation of the run, and computes when each write became readable.
+  // The timeline receives every operation of the run, and computes when each write became readable. `LATTICE` describes
+  // our key-value cluster to the lab.
   const timeline = new TimelineBuilder(LATTICE.createLayout(NODE_COUNT).nodes, LATTICE.workloads);
   const addToTimeline = (operation: Op): void => timeline.add(operation);
 
-  // The lab calls `waitForWrites` instead of injecting faults, and the lab's clients keep writing in the meantime. The
-  // function also sets `measurementStart`, which is read after the run.
+  // This run has no faults. The lab calls `waitForWrites` in their place, while its clients keep writing.
   let measurementStart = Infinity;
   const waitForWrites: LabRunOptions['runCustomSteps'] = async (nemesis) => {
-    // The nemesis is the part of the lab that runs steps. Its field `lab` is the context of the current run.
+    // The nemesis is the lab's fault injector. Here it only provides the run's clocks and abort signal.
     const { history, time, signal } = nemesis.lab;
     measurementStart = history.now() + WARM_UP_MS;
     await time.wait(WARM_UP_MS + GOSSIP_MEASUREMENT_MS, signal);
@@ -167,11 +170,10 @@ async function countFalseSwitches(
   // A CPU hog is a process that runs a busy loop. This step starts one next to each node.
   const steps = [{ 'cpu-hog': 'all', hogs: 1, after: WARM_UP_MS, for: `${seconds}s` }];
   const results = await runSteps({ ...setup, steps, rounds: 1, onOperation: handleOperation }, context);
-  // This call only prints a note if the run has not passed.
+  // This prints a note if the run has not passed. The row does not depend on the result.
   checkRunPassed('cores saturated', results);
 
-  // The count is meaningful only if the lab has verified that the fault took effect. Otherwise `unproven` holds the
-  // reason why it could not.
+  // The count is meaningful only if the CPUs really were saturated. `unproven` is null if the lab has verified that.
   const isFaultVerified = hasSaturationBegun && results.unproven === null;
   const value = isFaultVerified ? switchCount : NaN;
   return { name: 'false switches, cores saturated', unit: 'switches', value, threshold: { atMost: 0 } };

@@ -65,9 +65,8 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
     return JSON.parse(responseBody);
   };
 
-  // etcd sends large responses with chunked encoding, which `etcd.post` cannot read. This function therefore uses
-  // `fetch`.
-  const sendLargeRequest = async (side: Side, endpoint: string, body: object): Promise<unknown> => {
+  // `etcd.post` cannot read the chunked encoding of large responses, so this function uses `fetch`.
+  const sendWithFetch = async (side: Side, endpoint: string, body: object): Promise<unknown> => {
     const url = `${getElementAt(etcd.urls, memberIndexBySide[side])}/v3/kv/${endpoint}`;
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal });
     if (!response.ok)
@@ -78,8 +77,9 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
   for (let firstIndex = 0; firstIndex < ACCOUNTS.length; firstIndex += PUTS_PER_TRANSACTION) {
     const accounts = ACCOUNTS.slice(firstIndex, firstIndex + PUTS_PER_TRANSACTION);
     const putOperations = accounts.map((account) => createPutOperation(account, OPENING_BALANCE));
-    // The side makes no difference yet. A transaction performs the operations in `success` if its conditions are true.
-    await sendLargeRequest('south', 'txn', { success: putOperations });
+    // Before the partition, both sides use the leader, so 'south' is an arbitrary choice. etcd performs the operations
+    // in `success` if all conditions are true, and this transaction has no conditions.
+    await sendWithFetch('south', 'txn', { success: putOperations });
   }
   await waitForCondition('all members of etcd have the accounts', () => etcd.isConverged(), signal);
 
@@ -88,16 +88,14 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
     pids: etcd.servers.map(({ pid }) => pid),
     pay: (side, batch) => {
       const sendTransaction: TransactionSender = (transaction) =>
-        batch.length > 1
-          ? sendLargeRequest(side, 'txn', transaction)
-          : sendSmallTransaction(side, transaction);
+        batch.length > 1 ? sendWithFetch(side, 'txn', transaction) : sendSmallTransaction(side, transaction);
       return settleBatch(batch, sendTransaction);
     },
     fetchBalances: async (side) => {
       // The name of every account starts with "a", so this range contains all accounts. `serializable` lets a member
       // respond from its own copy, without a quorum.
       const rangeRequest = { key: toBase64('a'), range_end: toBase64('b'), serializable: true };
-      const response = (await sendLargeRequest(side, 'range', rangeRequest)) as RangeResponse;
+      const response = (await sendWithFetch(side, 'range', rangeRequest)) as RangeResponse;
       return decodeBalances(response.kvs);
     },
     detectPartition: async () => {
@@ -183,6 +181,7 @@ async function findPartitionLeader(etcd: EtcdCluster): Promise<number | null> {
   );
   if (southLeaderIndex < 0) return null;
 
+  // A member without a leader omits the field `leader`.
   const expectedLeaderIdBySide = { north: undefined, south: memberStatuses[southLeaderIndex]?.leader };
   const areAllLeadersAsExpected = memberStatuses.every(
     (status, memberIndex) => status.leader === expectedLeaderIdBySide[getServerSide(memberIndex)],

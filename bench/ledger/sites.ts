@@ -1,9 +1,9 @@
 /**
  * Starts our ledger (the payment system in ledger/) on five running nodes, for the ledger benchmark.
  *
- * The ledger has two sites, north and south. Each site has two processes: a primary that receives the benchmark's
- * requests, and a standby. Each site also has three witnesses, which are the nodes that decide its payments by
- * majority. The processes connect to their witnesses directly, without a proxy.
+ * The ledger has two sites, north and south, which the benchmark also calls sides. Each site has two processes: a
+ * primary that receives the benchmark's requests, and a standby. Each site also has three witnesses, which are the
+ * nodes that decide its payments by majority. The processes connect to their witnesses directly, without a proxy.
  */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';

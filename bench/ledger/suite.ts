@@ -4,11 +4,8 @@
  * sides, north and south. It also measures the restart of a ledger process. Each measurement starts new servers, and
  * ../README.md describes the method.
  *
- * A `Bank` is either of the two systems. Our ledger runs on key-value nodes, and has one site on each side, so the
- * variable `sites` stands for our bank.
- *
- * In this folder, bank.ts contains the clients, sites.ts starts our ledger at its two sites, and etcd-bank.ts
- * implements the transfers on etcd.
+ * Both systems implement the interface `Bank`. Our ledger's `Bank` is called `sites`, because the ledger runs at two
+ * sites, one on each side. It stores its data on our key-value nodes.
  */
 import { hasAllP2pLinks } from '../../gate/cluster/p2p-links.ts';
 import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
@@ -197,8 +194,8 @@ async function measurePartition(
     };
     await waitForCondition('all nodes are connected', areNodesLinked, signal);
 
-    // Only the partition of etcd needs its own check. For our ledger, `compareBanks` verifies that the balances of
-    // each side lack the transfers of the other side.
+    // Only etcd's partition is checked here. If our partition leaked, transfers would cross to the other side, and the
+    // balance check in `compareBanks` would fail.
     const waitForEtcdPartition = (): Promise<void> =>
       waitForCondition('the etcd cluster is partitioned', () => etcdBank.detectPartition(), signal);
     partitionNodes(cluster);
@@ -269,8 +266,8 @@ async function measureRestart(
 }
 
 /**
- * Starts our ledger, and compares the payments that a site can cover from its own share of an account with the payments
- * for which it needs money from the other site (shares.ts).
+ * Starts our ledger, and compares two kinds of payment. Each site holds a share of an account's money. The site's own
+ * share covers the first kind, whereas the second kind needs money from the other site.
  */
 async function measureSharePayments(
   build: NodeBuild,

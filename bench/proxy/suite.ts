@@ -62,8 +62,7 @@ async function run(_options: object, context: SuiteContext): Promise<readonly Re
 
   try {
     // The lab's proxy is configured through its standard input. It listens on `listen`, and forwards to `port`. The
-    // route names no clients (`sources`) and no fault (`condition`), so all data passes unchanged. The ids may be
-    // empty, because there is only one route.
+    // empty `sources` and `condition` mean that no fault applies. The two ids are not needed with a single route.
     const route = { id: '', port: echoPort, listen: labProxyPort, sources: [], condition: {} };
     const faultId = '';
     await new RemoteProxy(labProxy.stdin, labProxy.stdout).setRoutes(faultId, [route]);

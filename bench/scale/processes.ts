@@ -51,11 +51,11 @@ export async function createProcessFleet(options: FleetOptions): Promise<Fleet> 
     return {
       client: new HttpNodeClient(() => getNodeUrl(ports), null, CLIENT_OPTIONS),
       start: async () => {
-        // A node joins the cluster by contacting its seeds. The seeds are limited to the nodes that have been started.
-        // That mirrors a cluster in containers, where DNS lists only those nodes.
+        // A node joins the cluster by contacting its seeds. Only started nodes are seeds, as in a cluster in
+        // containers.
         //
-        // The nodes start in the order of their indexes, so at least `nodeIndex` nodes have been started. If this node
-        // is being restarted, there may be more.
+        // Nodes start in order, so the `nodeIndex` nodes before this one have been started. On a restart,
+        // `childByPorts` also includes later nodes.
         const startedCount = Math.max(MIN_STARTED_NODES, nodeIndex, childByPorts.size);
         const seeds = allPorts.slice(0, startedCount).filter((otherPorts) => otherPorts !== ports);
 

@@ -226,7 +226,7 @@ async function auditCluster({
   writer,
   reportProgress,
 }: PhaseContext): Promise<readonly ResultRow[]> {
-  // All nodes have converged by now, so it is enough to read one node. The writer uses each key as its own value.
+  // All nodes have converged by now, so it is enough to read one node. The value of each write equals its key.
   const storedEntries = await fetchFirstNodeEntries(minority);
   const lostKeys = [...writer.acknowledgedKeys].filter((key) => storedEntries.get(key) !== key);
   for (const reason of new Set(writer.failureReasons)) reportProgress(`a write failed: ${reason}`);

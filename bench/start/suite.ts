@@ -24,11 +24,11 @@ import { stopProcess } from '../sandbox.ts';
 import type { SuiteContext, ResultRow, Suite } from '../suite.ts';
 
 /**
- * The default number of records. The memory threshold applies only from this number on. With fewer records, garbage on
- * the heap would be a large part of the measured memory.
+ * The default number of records. The memory threshold applies only to runs with at least this many records. With fewer,
+ * garbage on the heap would be a large part of the measured memory.
  */
 const DEFAULT_RECORD_COUNT = 1_000_000;
-/** The memory threshold, which is a fifth above the measured 242 to 249 bytes. */
+/** The memory threshold. It is 20 % above the 242 to 249 bytes per record that were measured. */
 const MAX_BYTES_PER_RECORD = 300;
 const POLL_INTERVAL_MS = 10;
 const START_TIMEOUT_MS = 120_000;

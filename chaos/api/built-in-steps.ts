@@ -163,7 +163,7 @@ interface LatencyStep {
 interface LinkStep {
   readonly link: NodeSelector;
   /**
-   * Only connections that these services or nodes open are affected. The name test stands for the test process. By default, all connections are affected.
+   * Only connections that these services or nodes open are affected. The name `test` stands for the test process. By default, all connections are affected.
    */
   readonly from?: string | readonly string[];
   /**
@@ -218,7 +218,7 @@ interface LinkStep {
    */
   readonly jitter?: Duration;
   /**
-   * The fault affects only this direction. By default, it affects both. With `delay` and `status`, the fault acts before the server handles the request (`request`, the default) or afterwards (`response`).
+   * For most effects, this is the direction that the fault affects (default: both). For `delay` and `status`, it is the moment at which the fault acts: before the server handles the request (`request`, the default) or afterwards (`response`).
    */
   readonly on?: 'request' | 'response';
   /**

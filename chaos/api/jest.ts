@@ -1,6 +1,8 @@
 /**
- * The entry point `aethel-chaos/jest`, which connects the chaos lab (this fault-injection package) to jest. Importing
- * it has two effects:
+ * The entry point `aethel-chaos/jest`, which connects this fault-injection package to jest. A test starts a "lab",
+ * which is a running copy of a Docker Compose project into which the test injects faults.
+ *
+ * Importing this file has two effects:
  *
  * - It adds the assertions of checks.ts to `expect` as asynchronous matchers.
  * - It cleans up. Each lab that a test has started is closed after that test and its `afterEach` hooks, even if the
@@ -81,8 +83,8 @@ expect.extend({
 });
 
 /**
- * The runs that were open before the current test began, such as a run from `beforeAll`. They stay open. Each started
- * lab has one run.
+ * Each started lab is represented by one `LabRun`. This set holds the runs that began before the current test, for
+ * example in `beforeAll`. They stay open after the test.
  */
 let runsOpenBeforeTest = new Set<LabRun>();
 /** The runs that the previous test has started and not closed. */
@@ -99,7 +101,7 @@ beforeEach(async () => {
   await closeAll(runsToClose);
 }, CLOSE_TIMEOUT_MS);
 
-// Each child process of the lab owns a Compose project, and removes the project when it is closed.
+// A `LabProcess` is the child process that manages one Compose project. Closing it removes the project.
 afterAll(() => closeAll(LabProcess.runningProcesses), CLOSE_TIMEOUT_MS);
 
 /**

@@ -29,8 +29,8 @@ export class LabRun {
   /** All runs that have not been closed. */
   static readonly openRuns = new Set<LabRun>();
   /**
-   * The test's functions that select the requests which a fault on a network link affects. Functions cannot be sent to
-   * the child process, so the child refers to them by index.
+   * The test's functions that decide which requests a network fault affects. A function cannot be sent to the child
+   * process, so the child refers to each by its index in this list.
    */
   readonly predicates: ((context: { readonly text: string }) => boolean)[] = [];
   /** Calls one of the test's functions on behalf of the child process. */

@@ -3,8 +3,7 @@
  *
  * A lab consists of a running system under test (the target), clients that use the system, and the faults that the test
  * injects and then heals (removes). At the end, the lab checks the target's claims, which are properties such as "no
- * acknowledged write is lost". It verifies faults, checks claims and writes its report exactly as the command line
- * does.
+ * acknowledged write is lost".
  *
  * The work happens in a child process (see lab-process.ts), so most methods here only send a command.
  *
@@ -92,8 +91,8 @@ type Container = { getId(): string } | string;
  */
 export class Lab<CustomStep = never> implements AsyncDisposable {
   /**
-   * Tests a copy of a Docker Compose project. Unless `use` describes the project's services, the lab first starts the
-   * project once to discover them.
+   * Tests a copy of a Docker Compose project. You can describe its services with `LabBuilder.use`. Otherwise, the lab
+   * first starts the project once to discover them.
    *
    * @param files The compose files, as for `docker compose -f`. Alternatively, pass one directory, in which the lab
    *   reads the files that `docker compose` would read.
@@ -196,7 +195,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
    *
    * @param from The side that opens the connections. The name `test` stands for your own clients, which connect to a
    *   node's `endpoint()` or to `url`.
-   * @param options The option `port` selects only the port with this role (its name in the target's `ports`).
+   * @param options The option `port` selects only the port that has this name in the target's `ports`.
    * @example
    * await lab.link('api', 'db').loseResponse({ match: 'insert into orders' });
    */
@@ -228,7 +227,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
   partition(
     nodes: NodeReferences,
     options: {
-      /** Cuts only the port with this role (its name in the target's `ports`). By default, all ports are cut. */
+      /** Cuts only the port that has this name in the target's `ports`. By default, all ports are cut. */
       readonly port?: string;
       /** Cuts only the packets to the nodes (`in`) or from the nodes (`out`). By default, both are cut. */
       readonly direction?: 'in' | 'out';
@@ -293,7 +292,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
     };
 
     const dispose = (): Promise<void> => {
-      // If `finish` has been called, nothing is left to do here. It heals all faults, and reports their problems.
+      // `finish` sets `#resultPromise` and heals all faults, so nothing is left to do after it.
       const hasHealingBegun = healPromise !== undefined || this.#resultPromise !== undefined;
       return hasHealingBegun ? Promise.resolve() : heal();
     };
@@ -411,8 +410,8 @@ export class LabBuilder<CustomStep = never> {
   }
 
   /**
-   * Adds clients that call your functions in the test's process. They run in addition to the clients that the target
-   * file defines with its fields `adapter` or `steady`.
+   * Adds clients that call your functions in the test's process. They run in addition to any clients that the target
+   * file defines.
    *
    * @example
    * builder.workload('orders', {
@@ -507,7 +506,7 @@ export class LabBuilder<CustomStep = never> {
    *
    * The project is started anew after a lab that did not pass, and for a builder that configures it differently. After
    * a fault, the system counts as recovered when it has served its clients for 1.5 s, instead of the usual 5 s. A
-   * shared project cannot use an adapter or a plug-in.
+   * shared project cannot use a plug-in, or the target file's field `adapter`.
    *
    * @example
    * const shop = builder.shared();
@@ -614,7 +613,7 @@ export class LabBuilder<CustomStep = never> {
     const { signal, progress: reportProgress = () => undefined } = options;
     signal?.throwIfAborted();
 
-    // Functions cannot be sent to another process, so the lab receives only an outline of the test's extensions.
+    // Functions cannot be sent to another process, so that process receives only a description of the extensions.
     const outline = createOutline(this.#extensions);
     const isProjectShared = this.#sharedProcessHolder !== null;
     const run = new LabRun(this.#acquireProcess(), isProjectShared, reportProgress, this.#extensions);

@@ -6,8 +6,8 @@ type Services = Readonly<Record<string, Service>>;
 /** The fields whose entries are merged by name. Any other field is replaced as a whole. */
 const FIELDS_MERGED_BY_NAME = ['services', 'clients', 'env', 'variables', 'claims'] as const;
 /**
- * These fields are alternative definitions of what the lab's clients do. They either repeat one request (`steady`), or
- * read and write keys (`adapter`). Setting one field therefore clears the other.
+ * These two fields are mutually exclusive ways to define the test clients. With `steady`, the clients repeat one
+ * request. With `adapter`, they read and write keys. Setting one field clears the other.
  */
 const ALTERNATIVE_CLIENT_FIELDS = ['steady', 'adapter'] as const;
 
@@ -29,7 +29,7 @@ export function mergeTargetFields(earlier: TargetFields, added: TargetFields): T
   return { ...mergedFields, services: keepEarlierSettings(mergedFields.services, earlier.services) };
 }
 
-/** Fills in the settings that a service leaves out from the earlier service of the same name. */
+/** Merges each service with the earlier service of the same name. The newer settings win. */
 function keepEarlierSettings(services: Services, earlierServices: Services | undefined): Services {
   const entries = Object.entries(services).map(([name, service]) => {
     const earlierService = earlierServices?.[name];

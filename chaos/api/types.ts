@@ -22,8 +22,8 @@ type DataClaim = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotoni
 /** The claims about transfers between accounts. */
 type BankClaim = 'conservation' | 'linearizable-bank';
 /**
- * The claims about the items that a workload submits and about the calls that clients make. `needed` states that each
- * fault affects a service on which those calls depend.
+ * The claims about the items that a workload submits, and about the calls that clients make. `needed` claims that the
+ * calls really depend on each service that gets a fault.
  */
 type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
 /** The claims that take a time limit. */
@@ -143,8 +143,8 @@ export interface TargetFields {
 }
 
 /**
- * The options of a sweep. A sweep records a run without faults, and then injects a fault at each of its messages,
- * system calls and services. Each such attempt is a trial, and a fault that violates a claim is a finding.
+ * The options of a sweep. A sweep first records a run without faults. It then makes one trial for each fault that it
+ * can inject into the recorded messages, system calls and services. A fault that violates a claim is a finding.
  */
 export interface SweepOptions {
   /** No new trial starts after this time. By default, all trials run. */

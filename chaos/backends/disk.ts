@@ -46,8 +46,9 @@ const ENTER_DISK_SCRIPT = 'cd "$1"; mountpoint -q . || { echo "no disk is mounte
 const PRINT_FREE_BYTES_SCRIPT = 'echo $(($(stat --file-system --format "%a * %S" .)))';
 
 /**
- * Fills the disk and prints the bytes that are still free. fallocate reserves most of the space without writing to it.
- * The two dd commands use up the rest, and each of them ends when the disk is full.
+ * Fills the disk with the file lab-filler, and prints the bytes that are still free. fallocate reserves most of the
+ * space without writing to it. It receives the number of free bytes as $0. The two dd commands then write until the
+ * disk is full.
  */
 const FILL_SCRIPT = `${DEFINE_CREATE_FUNCTION}
 create lab-filler sh -c 'fallocate --length "$0" /dev/stdout; dd if=/dev/zero bs=4k; dd if=/dev/zero bs=1' \\
@@ -120,8 +121,8 @@ export class Disk implements NodeDisk {
   }
 
   /**
-   * Writes a marker file without flushing it. Call this method before the nodes are killed. If anything flushes the
-   * disk afterwards, the marker survives the power loss, and `losePower` returns false.
+   * Writes a marker file without flushing it. `losePower` later checks that the marker was lost, which proves that the
+   * power loss discarded unflushed data. Call this method before the nodes are killed.
    */
   async writeUnflushed(): Promise<void> {
     await this.#runScript(`${DEFINE_CREATE_FUNCTION}; create lab-canary echo written, not flushed`);

@@ -2,9 +2,10 @@
  * Implements `chaos clean`, which removes what killed or crashed runs have left behind: containers, networks and
  * volumes with the lab's labels, node processes, and temporary directories.
  *
- * Unless the user passes `--force`, the command skips a run whose lab process may still be alive. The command removes a
- * directory only if it contains a valid run file (../backends/processes/run-file.ts), because a matching name does not
- * prove that the lab created the directory.
+ * Unless the user passes `--force`, the command skips a run whose lab process may still be alive.
+ *
+ * The lab writes a "run file" into each of its temporary directories (../backends/processes/run-file.ts). A directory
+ * without that file is never removed, because its name alone does not prove that the lab created it.
  */
 import { readdirSync } from 'node:fs';
 import os from 'node:os';

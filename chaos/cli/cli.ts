@@ -3,8 +3,9 @@
  * either a `Command` object, which ./commands.ts performs, or a UsageError with a one-sentence explanation.
  *
  * The help texts use some terms of the lab. A target is the system under test, and a scenario describes the faults to
- * inject and the claims to check. The gate is the set of scenarios that every change must pass. A sweep injects a fault
- * at each message, flush and service of a recorded run. A pack is a signed archive of results.
+ * inject and the claims to check. The gate is the set of scenarios that every change must pass. A sweep records a run,
+ * and then tries a fault at each point of it, such as each message or disk flush. A pack is a signed archive of
+ * results.
  */
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import manifest from '../package.json' with { type: 'json' };

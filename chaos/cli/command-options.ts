@@ -76,7 +76,7 @@ export interface ExploreCommand extends ExploreOptions {
   readonly compose: readonly string[];
 }
 
-/** Records a run without faults, and then injects a fault at each of its messages, flushes and services. */
+/** Records a run without faults, and then tries a fault at each point of it, such as each message or disk flush. */
 export interface SweepCommand
   extends SweepOptions, Pick<CommonRunOptions, 'target' | 'nodes' | 'seed' | 'results'> {
   readonly command: 'sweep';

@@ -148,7 +148,7 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
     );
 
   const options = { ...toGateOptions(command, target, signal), verbose: command.verbose };
-  // Several scenarios may share one run, of which they are the parts.
+  // Several scenarios may share one run. The `parts` of a run are its scenarios.
   const plannedRuns = planGateRuns(options);
   const scenarioCount = plannedRuns.flatMap((plannedRun) => plannedRun.parts).length;
   if (scenarioCount === 0)
@@ -269,7 +269,10 @@ function selectScenarioEntry(target: Target, command: RunCommand): GateEntry {
   );
 }
 
-/** A missing file with a YAML or JSON extension also counts, so that the user gets an error about the file. */
+/**
+ * Returns whether the name refers to a file. A name with a YAML or JSON extension counts even if the file is missing,
+ * so that the error mentions the file.
+ */
 function isScenarioFileName(name: string): boolean {
   return existsSync(name) || /\.(ya?ml|json)$/.test(name);
 }
@@ -297,7 +300,10 @@ async function performExplore(command: ExploreCommand, signal: AbortSignal): Pro
   return outcome.exitCode;
 }
 
-/** A sweep records a fault-free run, and then injects a fault at each of its messages, flushes and services. */
+/**
+ * Performs a sweep, which first records a run without faults. It then tries a fault at each point of that run, such as
+ * each message or each flush to disk.
+ */
 async function performSweep(command: SweepCommand, signal: AbortSignal): Promise<number> {
   const options = { ...command, ...createRuntimeOptions(command.results, signal) };
   const targetFile = command.target ?? (await generateTargetFile(options));
@@ -409,9 +415,7 @@ function formatScenarioList(target: Target): string {
   return lines.join('\n');
 }
 
-/**
- * Returns whether a scenario is part of the quick gate, only of the full gate, or of neither, as a label for the list.
- */
+/** Returns `quick` for a scenario of the quick gate, `gate` for the gate's other scenarios, and otherwise ''. */
 function getGateLabel(entry: GateEntry, target: Target): string {
   if (entry.isInQuickGate) return 'quick';
   return target.gate.includes(entry) ? 'gate' : '';

@@ -41,10 +41,7 @@ const TARGET_FILE_CONTENT = {
 /** The nodes and the port roles of the test project, for which each kind of fault generates example faults. */
 const PROJECT_LAYOUT = { nodes: ['server-1', 'server-2'], ports: ['http'] };
 
-/**
- * How long to wait for proof that a fault is in effect. Packet loss is proven only after enough packets, which the
- * service sends within about a second.
- */
+/** How long to wait for proof that a fault is in effect. Proving packet loss needs about a second of traffic. */
 const EVIDENCE_POLLING = { everyMs: 200, budgetMs: 5_000 };
 
 /** The advice for a check that fails although the engine has all the features that the check needs. */
@@ -62,7 +59,7 @@ export async function runFaultTrials(
   report: (diagnosis: Diagnosis) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  // The second argument is the text of the target file, so the first only serves as the file's name.
+  // The target file does not exist on disk. Its text is passed directly, and `COMPOSE_FILE` stands in for its path.
   const description = await readTargetDescription(COMPOSE_FILE, JSON.stringify(TARGET_FILE_CONTENT));
   const allExampleFaults = listExampleSpecs(BUILT_IN_FAULTS);
   const createCluster = (): TargetCluster =>

@@ -33,8 +33,8 @@ export async function checkMachine(
   print: (line: string) => void,
   signal: AbortSignal,
 ): Promise<number> {
-  // The output of `--json` keeps a reference to this array, and is written only at the end. It therefore includes the
-  // results that are added below.
+  // With `--json`, this array is printed when the command ends, so the output includes the results that are added
+  // below.
   const checks: Diagnosis[] = [];
   addToJson({ checks });
 
@@ -84,7 +84,10 @@ async function checkEngine(report: (diagnosis: Diagnosis) => void): Promise<Cont
   }
 }
 
-/** Reports and returns whether the gate (the scenarios that every change must pass) may run without an engine. */
+/**
+ * Reports and returns whether the nodes may run as plain processes instead of containers. The check is named `gate`,
+ * after the project's suite of mandatory scenarios.
+ */
 function checkProcessFallback(report: (diagnosis: Diagnosis) => void): boolean {
   const ok = !isEngineRequired();
   const detail = ok

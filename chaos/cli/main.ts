@@ -66,7 +66,7 @@ interface InterruptionWatcher {
  * await main(['--default-target', 'target.ts', ...process.argv.slice(2)]);
  */
 export async function main(args: readonly string[], { setupAdvice }: MainOptions = {}): Promise<never> {
-  // This flag limits the memory use. On a large machine, V8 would let the heap grow to four times the live data.
+  // Without this flag, V8 would let the heap grow to four times the live data on a large machine.
   setFlagsFromString('--heap-growing-percent=30');
   setUpJsonOutput(args);
   const { signal, wasAbortedByOsSignal } = watchForInterruptions();
@@ -119,8 +119,8 @@ function watchForInterruptions(): InterruptionWatcher {
         signalledAt = performance.now();
         console.error(`${signalName}: cleaning up (press Ctrl-C again to exit immediately)`);
         controller.abort(new Error('interrupted'));
-        // A signal that arrives during the clean-up ends the process, unless it is a duplicate of the first signal.
       } else if (performance.now() - signalledAt > DUPLICATE_SIGNAL_WINDOW_MS) {
+        // This is a real second signal, and not a duplicate of the first.
         console.error(
           `interrupted again: exiting immediately; run \`${LAB_COMMAND} clean\` to remove what is left`,
         );

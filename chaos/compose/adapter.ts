@@ -89,6 +89,7 @@ export function createProbeAdapter(probes: AdapterProbes): Adapter {
   };
 
   if (cas !== undefined) {
+    // `from` is the value that the key must have, and `value` is the new value.
     adapter.cas = (call, from, value) => sendWrite(cas, call, { from, value });
   }
 
@@ -152,7 +153,7 @@ async function sendWrite(
     throw error;
   }
 
-  // The user's patterns come before the default rule for success, because that rule accepts any response over TCP.
+  // `isProbeSuccess` comes last. Without a pattern `ok`, it accepts any response over TCP, even a refusal.
   if (probe.ok?.test(response) === true) return true;
   if (probe.mismatch?.test(response) === true) return 'mismatch';
   if (probe.refused?.test(response) === true) return false;

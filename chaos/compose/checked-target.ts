@@ -38,6 +38,7 @@ export async function readCheckedDescription(file: string): Promise<TargetDescri
   // The project is never started, so any name will do for it too.
   const projectName = 'check';
   const project = await readProject(description, projectName, { env });
+  // This throws if the project cannot run as an isolated copy.
   await requireIsolatableProject(project, description);
 
   // Without a container engine, the images are not examined.

@@ -1,10 +1,11 @@
 /**
- * Defines the claims that a target file and its scenarios may make. A claim is a property that the system under test
- * must have, such as "no outage is longer than 5 s", and a checker evaluates it against the history of a run.
+ * Defines the claims that a target file and its scenarios may make. A target file describes the system under test. A
+ * claim is a property that the system must have, such as "no outage is longer than 5 s". A checker evaluates it against
+ * the history of a run.
  *
- * Each claim belongs to a workload. The workloads in this file have claims and checkers but no clients (their `open`
- * returns null), which is enough to validate files and to check a stored history. The files ./recovery-workload.ts,
- * ./needed-workload.ts and ./adapter-workload.ts add the clients.
+ * Each claim belongs to a workload. The workloads in this file have no clients, so their `open` returns null. That is
+ * enough to validate files and to check a stored history. The files ./recovery-workload.ts, ./needed-workload.ts and
+ * ./adapter-workload.ts add the clients.
  */
 import { z } from 'zod';
 import { collectClaimSchemas, createExceptSchema } from '../core/scenario/file.ts';
@@ -42,8 +43,8 @@ export const RECOVERY_CHECKS: TargetWorkload = {
 };
 
 /**
- * The history event that lists nodes which had a fault although no client call needed them. A fault counts here only if
- * none of its nodes was needed.
+ * The history event that lists the nodes of pointless faults. A fault is pointless if no client call needed any of its
+ * nodes.
  */
 export const UNNEEDED_NODES_EVENT = defineEvent('lab', 'unneeded', z.array(ShortText).readonly());
 
@@ -114,9 +115,8 @@ export function createAdapterChecks(
 const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, createAdapterChecks()];
 
 /**
- * The workloads that every target file has, without their clients. These are the three workloads above, and the
- * workloads with the general claims about a user's calls. The empty object means that there are no further claims, so
- * the user's own checks are not included.
+ * The workloads that every target file has: the three above, plus the standard ones for a user's own calls. The
+ * argument `{}` is the user's own claims, of which there are none here.
  */
 export const COMMON_WORKLOADS = createWorkloadsForClaims({ workloads: BUILT_IN_CHECKS }, {}).workloads;
 

@@ -96,7 +96,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   /** One proxy on this machine for each TCP port of each node. Its address stays the same when the node restarts. */
   readonly stableEndpoints: StableEndpoint[] = [];
   readonly #options: TargetClusterOptions;
-  /** The capabilities that a node's image lacks, by node name. Only nodes prepared for clock faults have an entry. */
+  /**
+   * The capabilities that a node's image lacks, by node name. A capability is a feature that a fault needs, such as an
+   * adjustable clock. Only nodes that were prepared for clock faults have an entry.
+   */
   readonly #missingImageCapabilities = new Map<string, MissingCapabilities>();
   /**
    * Whether `open` has finished. Earlier exits are ignored, because a service may exit repeatedly until the services
@@ -452,7 +455,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       },
       signal,
     }).catch(async (error: unknown) => {
-      // Another lab may have taken a fixed subnet of the project in the meantime. Checking again reports that cause.
+      // The start may have failed because another run has meanwhile taken a subnet that the compose file specifies. In
+      // that case, repeating this check throws a clearer error.
       await requireIsolatableProject(project, this.target);
       throw error;
     });
@@ -536,8 +540,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     try {
       const { volume, mountPath: mountPoint } = await node.findStateVolume();
       const needsNewDisk = this.disks.findByVolume(volume) === null;
-      // Replacing a volume means replacing the container. Other containers may run in this container's network
-      // namespace, and the new container could not keep sharing it with them.
+      // A new volume needs a new container. That would cut off any containers that share this container's network
+      // namespace.
       if (needsNewDisk && node.networkOwner.namespaceSharers.length > 0) {
         throw new FaultError(
           `${node.name} shares a network with another container, so the lab cannot recreate it with a ` +

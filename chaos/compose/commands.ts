@@ -36,6 +36,7 @@ export async function checkTarget(file: string): Promise<number> {
   const target = description === null ? await importTarget(file) : createComposeTarget(description);
   if (description !== null) printUnsupportedFaults(description);
 
+  // `gate` lists the scenarios that the target must pass.
   const scenarioNames = target.gate.map(({ scenario }) => scenario.name);
   addToJson({ target: file, scenarios: scenarioNames });
 

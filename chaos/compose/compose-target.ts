@@ -1,6 +1,7 @@
 /**
- * Turns a target file (the description of a user's compose project) into a `Target`, which is the interface through
- * which the lab runs scenarios against any system. Each run opens a new copy of the compose project.
+ * Turns a target file, which describes a user's Docker Compose project, into a `Target`. That is the interface through
+ * which the lab (this chaos-testing tool) runs fault scenarios against any system. Each run starts a new copy of the
+ * compose project.
  */
 import { readFileSync, statSync } from 'node:fs';
 import { inspect } from 'node:util';
@@ -28,8 +29,8 @@ import type { Variables } from './template.ts';
 const SINGLE_LINE = /^(.{1,1000})\s*$/;
 
 /**
- * Reads a target file together with its adapter and its scenarios. If the file is a JavaScript or TypeScript module,
- * this function imports the target from it instead.
+ * Reads a target file and the files that it refers to. If the file is a JavaScript or TypeScript module, this function
+ * imports the target from it instead.
  *
  * @throws BadFileError if one of the files is invalid.
  */
@@ -49,13 +50,14 @@ export function createComposeTarget(description: TargetDescription, stableMs?: n
   const gate = readGate(description);
   const gateScenarios = gate.map(({ scenario }) => scenario);
   const scenarios = [...gateScenarios, createRandomScenario(description)];
+  // A claim is a guarantee that the lab checks during a run.
   const claimNames = Object.keys(collectClaimSchemas(schema));
 
   return {
     ...schema,
     describeEnvironment,
     name: description.name,
-    // These are the columns of the gate's report: each claim, and the built-in checker for nodes that exit.
+    // These are the columns of the gate's report: one per claim, and one for the built-in check that no node exits.
     properties: [...claimNames, 'stays-up'],
     gate,
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
@@ -91,7 +93,8 @@ function formatBuilderCode(targetFile: string, layout: Layout, nodeCount: number
 async function openCluster(description: TargetDescription, options: OpenOptions): Promise<OpenedTarget> {
   const { runId, preparation, secrets, signal, reportProgress } = options;
   const variables = resolveVariables(description, options);
-  // Register the secrets in these settings, so that the run redacts them from its output.
+  // Register any secrets in the description and the variables, so that the run redacts them from its output. The
+  // callback replaces the placeholders in a setting with the variables' values.
   secrets.registerFromSettings([description, variables], (text) => fillTemplate(text, variables));
 
   const engine = await connectEngine();
@@ -117,8 +120,9 @@ async function openCluster(description: TargetDescription, options: OpenOptions)
 }
 
 /**
- * Returns the target's variables, overridden by the variables of the run's schedule. In the stored schedule of an
- * earlier run, variables with secrets are redacted, so a replay takes their values from the target.
+ * Returns the values for the placeholders in the target file. The target file provides defaults, which the run's
+ * schedule may override. A schedule that was saved by an earlier run has its secrets redacted, and a redacted value
+ * overrides nothing.
  */
 function resolveVariables(
   description: TargetDescription,

@@ -49,8 +49,8 @@ export async function moveVolumesToDisks(
     const isAlreadyOnDisk = volume !== project.volumes[volumeKey];
     if (volume === undefined || isAlreadyOnDisk) continue;
 
-    // A volume with driver options may be in memory. On a disk, it would keep data that it should lose. Setting
-    // `unavailableReason` makes disk faults unsupported in the run.
+    // Driver options may put a volume in memory, where a restart erases it. Moving it to a disk would change that
+    // behaviour. Setting `unavailableReason` makes disk faults unsupported in the run.
     if (volume.driver_opts !== undefined)
       disks.unavailableReason =
         `the volume ${volumeKey} has \`driver_opts\`, so the lab cannot replace it with a disk for ` +

@@ -21,9 +21,10 @@ const RECENT_GLIBC_FILES = ['x86_64', 'aarch64'].map(
 );
 
 /**
- * Returns the capabilities that the service's network settings in the compose files rule out. `startElsewhere` is the
- * capability to restart a node at another address. `clock` is the capability to shift its clock, for which the lab must
- * recreate the container.
+ * Returns the capabilities that the service's network settings in the compose files rule out:
+ *
+ * - `startElsewhere` restarts a node at another address.
+ * - `clock` shifts a node's clock. The lab must recreate the container for that, which needs a network of its own.
  */
 export function findMissingCapabilitiesInProject(
   serviceName: string,

@@ -1,6 +1,7 @@
 /**
- * Copies files and directories of the host into Docker volumes, so that the lab's copy of a compose project never
- * writes to the user's files. The file ./mounts.ts decides which paths are copied.
+ * Copies files and directories of the host into Docker volumes. The lab (this chaos-testing tool) mounts these copies
+ * into the containers under test, so that they never write to the user's files. The file ./mounts.ts decides which
+ * paths are copied.
  *
  * A helper container does the copying, because it can read other users' files and preserve their owners. The helper has
  * the host path read-only at /from, and the volume at /to. If the container engine cannot see the path (for example,
@@ -42,12 +43,14 @@ const COPY_FAILURE_REMEDY =
   'mount it and the paths below it read-only (:ro), or replace the mount in a second compose file';
 
 /**
- * The shell script that copies /from into /to. Its first argument is the id of a group, or '' for no group. The other
- * arguments are subpaths of the volume. The script takes these steps:
+ * The shell script that copies /from into /to. Its first argument is `MountCopier.writeGroupId`, or '' for null. The
+ * other arguments are paths within the volume that will be mounted separately ("subpaths"). The script takes these
+ * steps:
  *
- * - It copies the source, if that exists. A directory is copied to `.` in the volume, and a single file to `file`.
+ * - It copies the source, if that exists. A directory becomes the volume's root (`.`), and a single file is stored
+ *   under the name `file`.
  * - It creates each missing subpath as a directory.
- * - On the files that belong to root and to the group, it gives the group the same permissions as root.
+ * - If a group is given, it grants that group the owner's permissions on root's files in that group.
  * - It prints the path of the copy, which is `.` or `file`.
  */
 const COPY_SCRIPT = `
@@ -60,9 +63,10 @@ const COPY_SCRIPT = `
 
 export class MountCopier implements HostPathCopier {
   /**
-   * The group that gets write access to the copies, or null for none. Docker Desktop shows the user's files as owned by
-   * root, yet lets every user in a container write to them. A volume enforces the permissions instead. So on systems
-   * other than Linux, the services get write access through root's group.
+   * The group that gets write access to the copies, or null for none.
+   *
+   * Outside Linux, Docker Desktop shows the user's files as owned by root, but lets every user in a container write to
+   * them. The copies in a volume would be writable only by root, so root's group (id 0) gets write access as well.
    */
   readonly writeGroupId = process.platform === 'linux' ? null : '0';
   readonly #engine: ContainerRuntimeClient;
@@ -75,9 +79,8 @@ export class MountCopier implements HostPathCopier {
   }
 
   /**
-   * Checks whether the lab sees a file at this path that the engine does not see. The path's existence in the engine
-   * proves nothing, because the engine may have created an empty directory there. So this compares the modification
-   * times.
+   * Returns whether the path exists on this machine, but the container engine cannot see it. The engine may have an
+   * empty directory at the same path, so this method compares the modification times too.
    */
   async isHiddenFromEngine(source: string): Promise<boolean> {
     const localTimeMs = findModificationTimeMs(source);

@@ -161,9 +161,10 @@ function resolveLinks(file: string): string {
 }
 
 /**
- * Checks whether the mount can change files on the host. Even a read-only mount can, in two cases. If it mounts a
- * volume that is bound to a host directory, the engine may fill that volume with files from the image. If the host path
- * is missing, the engine creates it.
+ * Checks whether the mount can change files on the host. Even a read-only mount can do so in two cases:
+ *
+ * - It mounts a volume that is bound to a host directory. The engine may fill that volume with files from the image.
+ * - The host path is missing. The engine then creates it.
  */
 function canChangeHost({ mount, hostPath }: HostMount): boolean {
   return mount.read_only !== true || mount.type === 'volume' || !existsSync(hostPath);
@@ -200,7 +201,8 @@ function replaceMounts(
 }
 
 /**
- * Returns whether the paths are equal or the first is below the second. The added separators keep `/ab` out of `/a`.
+ * Returns whether the paths are equal or the first is below the second. A separator is appended to both, so that `/ab`
+ * does not count as below `/a`.
  */
 function isWithin(innerPath: string, outerPath: string): boolean {
   return path.join(innerPath, path.sep).startsWith(path.join(outerPath, path.sep));

@@ -1,10 +1,12 @@
 /**
- * Finds out whether the faults of a run affected services that the clients need. A fault of any other service proves
- * nothing. For example, a static page keeps working when the database dies.
+ * Finds out whether the faults of a run hit nodes that the clients need. A fault on any other node proves nothing. For
+ * example, a static page keeps working when the database dies.
  *
- * A node counts as needed if clients send their requests to it, or if a call failed during its fault. A resilient
- * project may hide the fault from its clients, so for the remaining nodes the lab compares the network traffic with and
- * without the clients. The result is written to the history, where the checker `needed` in ./claims.ts reads it.
+ * A node counts as needed if clients send their requests to it, or if a call failed during its fault. It also counts as
+ * needed if it has clearly more network traffic while the clients run than while they are stopped. This last rule
+ * covers systems that hide a fault from their clients.
+ *
+ * The result is written to the history, where the checker `needed` in ./claims.ts reads it.
  */
 import { CallTracker } from '../core/history/call.ts';
 import type { RunContext } from '../core/run-context.ts';
@@ -18,14 +20,15 @@ import type { TargetDescription } from './target.ts';
 /** How long packets are counted. This is long enough to include the traffic of a timer that fires once a second. */
 const MEASUREMENT_MS = 1_200;
 /**
- * A node counts as needed if its traffic with the clients running exceeds a threshold. The threshold is the node's idle
- * traffic times this factor, plus a few extra packets.
+ * A node counts as needed if its packet count under load exceeds this threshold:
+ *
+ *   MIN_TRAFFIC_FACTOR * idle packets + extra packets
  */
 const MIN_TRAFFIC_FACTOR = 2;
 /**
- * The number of those extra packets. If the clients made fewer calls than this during the measurement, one packet per
- * call is enough. A needed node easily exceeds the number: a call takes at least two packets, and clients make at least
- * ten calls a second by default.
+ * The extra packets in the threshold above. If the clients made fewer calls than this, the number of calls is used
+ * instead. A needed node easily exceeds it, because a call takes at least two packets, and clients make at least ten
+ * calls a second by default.
  */
 const MIN_EXTRA_PACKETS = 10;
 
@@ -81,11 +84,11 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
    * Lists the nodes of the faults that seem pointless so far, because they affected no node that is known to be needed.
    */
   const listUnneededNodes = (): readonly string[] => {
-    // A stable endpoint is a proxy of the lab that leads to one node. A node is needed if something has used its proxy.
+    // A stable endpoint is a proxy that the lab runs in front of one node. If the proxy was used, the node is needed.
     const usedEndpoints = cluster.stableEndpoints.filter(({ proxy }) => proxy.isUsed);
     const nodesWithUsedProxy = usedEndpoints.map(({ node }) => node);
-    // Normally a user-defined workload uses these proxies. If no such workload makes calls, a test must be sending
-    // requests itself. The lab cannot see whether those requests fail, so it reports no node as unneeded.
+    // If the proxies were used but no user-defined workload made a call, the requests came from outside the lab, such
+    // as from a test's own code. The lab cannot see whether those requests failed, so it reports no node as unneeded.
     if (nodesWithUsedProxy.length > 0 && !hasCustomCalls) return [];
 
     const isUnneeded = (name: string): boolean =>
@@ -115,7 +118,7 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
   return {
     // The lab calls this just before it injects a fault.
     watch: ({ spec, nodes }) => {
-      // A partition affects the nodes on both of its sides. If it isolates some nodes, only those nodes count here.
+      // For a partition that cuts off some nodes from the rest, only the nodes that are cut off count as affected.
       const affectedNodes = spec.isolated ?? nodes;
       nodesPerFault.push(affectedNodes);
       nodesPerActiveFault.add(affectedNodes);

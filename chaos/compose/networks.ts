@@ -14,8 +14,8 @@ import { formatNodeName, listNodeNames } from './target.ts';
 import type { TargetDescription } from './target.ts';
 
 /**
- * Maps each node without a network of its own to the owner of the network that it uses. The owner is null if the node
- * has no network at all. Nodes that own their network are not in the map.
+ * Maps each node that shares another node's network to that other node, the owner. A node without any network maps to
+ * null. Nodes that own their network are not in the map.
  */
 type NetworkOwners = ReadonlyMap<string, string | null>;
 
@@ -69,8 +69,8 @@ function computeNetworkOwners({ services, project }: TargetWithProject): Network
   const owners = new Map<string, string | null>();
   if (project === undefined) return owners;
 
-  // Compose joins the network of the owner's first replica. An owner that the target file does not list has no nodes,
-  // so it keeps its service name.
+  // Compose attaches a service to the network of the owner's first replica. If the target file does not list the owner,
+  // it has no node name, so its service name is used.
   const getOwnerNodeName = (ownerName: string): string => {
     const ownerService = services[ownerName];
     return ownerService === undefined ? ownerName : formatNodeName(ownerName, ownerService, 1);
@@ -127,7 +127,7 @@ function findUdpPortProblem(spec: FaultSpec, { udpRoles }: NetworkLayout): strin
  * @param node A node that is in `owners`, and therefore has no network of its own.
  */
 function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): boolean {
-  // A node that owns its network, or that has no network at all, stands for itself.
+  // Returns the name unchanged for a node that owns its network or has none.
   const getOwner = (name: string): string => owners.get(name) ?? name;
   // A partition lists the nodes that it cuts off from all others in `isolated`. Other faults list theirs in `nodes`.
   const targetedNodes = spec.isolated ?? spec.nodes ?? [];
@@ -138,8 +138,8 @@ function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): 
     return hasNoNetwork || !targetedNodes.includes(owner);
   }
 
-  // Otherwise the node can only appear in the drop rules of a partition. In each rule, a receiver drops the packets of
-  // a sender.
+  // The node is not targeted directly, but it may appear in the drop rules of a partition (`grudges`). These map each
+  // receiver to the senders whose packets it drops.
   const dropRules = spec.grudges;
   if (dropRules === undefined) return false;
 
@@ -149,11 +149,10 @@ function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): 
   const cutsBetweenNetworks = allCuts.filter(
     ({ receiver, sender }) => getOwner(receiver) !== getOwner(sender),
   );
-  // A partition that only separates nodes within one network, and isolates no node, would have no effect.
+  // If all cuts lie within one network, they have no effect. The partition then works only if it also isolates a node.
   if (cutsBetweenNetworks.length === 0) return targetedNodes.length === 0;
 
-  // The drop rules name only nodes that the target file lists, but an owner may be unlisted. An isolated node is cut
-  // off from such an owner too, so every link of an isolated node counts as cut.
+  // Every link of an isolated node counts as cut, even a link to an owner that the drop rules do not name.
   const isCut = (receiver: string, sender: string): boolean =>
     dropsPacketsFrom(dropRules, receiver, sender) ||
     targetedNodes.includes(receiver) ||

@@ -1,7 +1,7 @@
 /**
- * One node of a `TargetCluster`, which is a container in the lab's copy of a user's compose project. The class adds to
- * a plain container what the target file specifies for its service, such as its ports, its data directory and its
- * readiness probe.
+ * One node of a `TargetCluster`. A node is a container in the lab's copy of a user's compose project. This class
+ * extends a plain container with the service's settings from the target file, such as its ports, its data directory and
+ * its readiness probe.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ContainerNode } from '../backends/docker/node.ts';
@@ -34,9 +34,10 @@ const MAX_QUOTED_OUTPUT_CHARS = 200;
 const NANOSECONDS_PER_MS = 1e6;
 
 /**
- * The shell script that prints the container's time in milliseconds since the epoch. The lab shifts that time with
- * libfaketime. The output of `date` is only meaningful if the node's programs see the same time, so the script first
- * fails unless each process meets one of these conditions, in the order of the script:
+ * The shell script that prints the container's time in milliseconds since the epoch.
+ *
+ * The lab shifts that time with libfaketime. `date` shows the time of the node's programs only if they all use that
+ * library. The loop therefore fails on the first process that meets none of these conditions:
  *
  * - It is an init process.
  * - Its memory map is empty or cannot be read.
@@ -113,8 +114,8 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   /**
    * Sends the readiness probe to a frozen node, so that the lab can verify that the node is silent.
    *
-   * In every other state, the method returns null, which means that it offers no evidence. A node that does not get
-   * ready after a fault is a result of the test, and must not look like a fault that the lab has failed to heal.
+   * Returns null (no evidence) unless the node is frozen. Otherwise a node that fails to recover by itself would look
+   * as if the lab had failed to unfreeze it.
    */
   override async probe(limitMs: number): Promise<PortReaction | null> {
     const readinessProbe = this.service.ready;

@@ -103,8 +103,8 @@ const QUIET_PERIOD_MS = 1_500;
 const RESPONSE_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 500;
 /**
- * How long packets are counted at a time. A service that sends in every such window also sends during the partition
- * that `new` drafts, because that partition lasts more than two windows.
+ * The length of one window in which a service's packets are counted. The drafted network partition lasts more than two
+ * windows, so a service that sends in every window will also send during that partition.
  */
 const TRAFFIC_WINDOW_MS = 2_000;
 /** A service must send packets in this many windows in a row, which rules out leftover traffic from its start. */
@@ -190,7 +190,7 @@ async function waitForStartup(
 
   const waitStartedAt = Date.now();
   const startLimitMs = await cluster.readStartLimitMs();
-  // `fatal` never stops waiting, so such a condition is still pending when `checkStartup` enforces the start limit.
+  // A `fatal` condition is never given up, so `checkStartup` throws if it is still pending at the start limit.
   const maxWaitMsByPolicy = { fatal: Infinity, limit: startLimitMs, patience: GRACE_PERIOD_MS };
   const state: StartupState = { jobs: new Set(), healthyServices: new Set(), firstStartedAt: waitStartedAt };
 
@@ -329,7 +329,10 @@ async function detectOpenPorts(
   return deduplicatePorts([...openExpectedPorts, ...discoveredPorts]).slice(0, MAX_PORTS_PER_SERVICE);
 }
 
-/** Compares a healthy service with what the files suggested. Returns null if there is nothing more to wait for. */
+/**
+ * Compares a healthy service with what the compose files suggested (`guess`). Returns what the lab should still wait
+ * for, or null if there is nothing.
+ */
 function findPendingCondition(guess: SurveyedService, observed: SurveyedService): PendingCondition | null {
   const hasOpenPort = observed.ports.length > 0;
   if (isProbablyJob(guess) && !hasOpenPort)
@@ -547,8 +550,8 @@ async function detectConnections(cluster: TargetCluster, service: SurveyedServic
 }
 
 /**
- * Lists the services that keep sending packets to other services while a client uses the project. The lab can only
- * verify a network partition that drops some of the project's packets, and an idle connection has no packets.
+ * Lists the services that keep sending packets to other services while a client uses the project. A network partition
+ * can be verified only for such a service, because the proof is that packets were dropped.
  */
 async function findBusyServices(
   cluster: TargetCluster,

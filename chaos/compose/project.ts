@@ -281,8 +281,8 @@ function addNetworkAlias(networks: unknown, alias: string): object {
 }
 
 /**
- * Returns the `ports` setting of a service in the copy, which publishes the target's ports on free ports of the
- * loopback interface. Only the owner of a network can publish ports, so it also does that for services that join it.
+ * Returns the `ports` setting of a service in the copy. It publishes the target's ports on free ports of the loopback
+ * interface. If several services share a network, only its owner can publish ports, so the owner publishes them all.
  */
 function createPortMappings(serviceName: string, project: Project, target: CopySettings) {
   const servicesInNetwork = Object.entries(target.services).filter(

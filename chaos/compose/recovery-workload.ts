@@ -1,10 +1,11 @@
 /**
  * The workload that prepares a compose project and measures its outages and recoveries. It is the first workload of
- * every run, and has no clients of its own. It waits until the project is ready and set up, and then follows the calls
+ * every run, and has no clients of its own. It waits until the project is ready and set up, and then observes the calls
  * of all other workloads.
  *
- * The project has recovered from a fault when all nodes are ready, and have been serving for some time as they did
- * before the first fault (see ./serving-tracker.ts). The checkers in ./timing-checkers.ts evaluate the measured times.
+ * The project has recovered from a fault when all nodes are ready, and have served as well as before the first fault
+ * for a period called the *stable time* (see ./serving-tracker.ts). The checkers in ./timing-checkers.ts evaluate the
+ * measured times.
  */
 import { CallTracker } from '../core/history/call.ts';
 import type { Call } from '../core/history/call.ts';
@@ -29,13 +30,13 @@ import { ServingTracker } from './serving-tracker.ts';
  * a broken target and not a slow machine.
  */
 const DEFAULT_RECOVERY_LIMIT_MS = 60_000;
-/** How long the nodes must keep serving after a fault to count as recovered. This is also a generous estimate. */
+/** The default stable time. This is also a generous estimate. */
 const DEFAULT_STABLE_MS = 5_000;
 /** How long the clients continue after the last recovery, as a fraction of the stable time. */
 const COOL_DOWN_FRACTION = 0.4;
 /**
- * The readiness checks take half a second. If the stable time is shorter than this limit, the lab skips them where it
- * safely can: after a fault of the kind `link`, which only disturbs the traffic between nodes.
+ * The readiness checks take half a second, which would dominate a very short stable time. With a stable time below this
+ * limit, the lab skips them after a `link` fault, which only disturbs the traffic between nodes.
  */
 const MIN_STABLE_MS_FOR_READINESS_CHECKS = 1_000;
 const MAX_POLL_INTERVAL_MS = 200;
@@ -65,8 +66,8 @@ export function createRecoveryWorkload(stableMs = DEFAULT_STABLE_MS): TargetWork
 /** The running part of the workload. All times are on the clock of the run's history. */
 class RecoveryMonitor implements WorkloadClients {
   /**
-   * The lab must verify that a fault is gone only after the recovery. That verification probes the nodes' ports, which
-   * stay closed after a crash until the restart policy has started the node again.
+   * Makes the lab wait for the recovery before it verifies that a fault is gone. That verification probes the nodes'
+   * ports, and a crashed node's ports stay closed until Docker has restarted it.
    */
   readonly verifiesHealAfterRecovery = true;
   readonly #context: RunContext;
@@ -283,7 +284,8 @@ class RecoveryMonitor implements WorkloadClients {
     // This is null unless the call comes from the lab's built-in clients. The field `f` names the operation.
     const operation = toAdapterOperation(call);
 
-    // A compare-and-swap may fail on a healthy system, and an update may be a compare-and-swap, so both are ignored.
+    // The serving tracker gets only calls that always succeed on a healthy system. A compare-and-swap (`cas`) may fail
+    // there, and so may an `update`, which can be implemented as one.
     if (operation !== null && operation.f !== 'cas' && operation.f !== 'update') {
       this.#servingTracker.add(operation);
     }
@@ -293,7 +295,7 @@ class RecoveryMonitor implements WorkloadClients {
     if (isCustomCall(call) && call.outcome !== 'fail')
       this.#servingTracker.add({ ...call, reason: call.error });
 
-    // Among the operations of the built-in clients, only writes and probes end an outage. Reads do not.
+    // Any successful call ends an outage, except that the built-in clients' calls must be writes or probes.
     if (call?.outcome !== 'ok') return;
     if (operation === null || isSuccessfulWriteOrProbe(operation)) this.#endOutage(call.endedAt);
   }

@@ -1,9 +1,12 @@
 /**
- * Checks whether the lab may start a copy of a user's compose project. The lab refuses a project whose copy would share
- * something with the host. It also refuses a project that does not match its target file, which is the file that
- * describes the project to the lab. Each refusal names the line that causes it, and a remedy.
+ * Checks whether the chaos lab may start a copy of a user's Docker Compose project. The lab refuses a project in two
+ * cases:
  *
- * These checks guard against accidents. They are not a sandbox.
+ * - The copy would share something with the host.
+ * - The project does not match its target file, in which the user describes the project to the lab.
+ *
+ * Each refusal names the line that causes it, and a remedy. These checks guard against accidents. They are not a
+ * sandbox.
  */
 import { BlockList, isIPv6 } from 'node:net';
 import { connectEngine } from '../backends/docker/engine.ts';
@@ -135,7 +138,8 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
     }
 
     for (const unsafeSetting of listHostAccessSettings(service)) {
-      // The text looks like `build.privileged` or `cap_add SYS_ADMIN`. Its parts lead to the line in the file.
+      // For example, `build.privileged` becomes the YAML keys `build` and `privileged`, and `cap_add SYS_ADMIN` becomes
+      // `cap_add` and `SYS_ADMIN`.
       const [setting = '', ...nestedKeys] = unsafeSetting.split(/[. ]/);
       yield createRefusal(`has privileged access to this machine: ${unsafeSetting}`, setting, ...nestedKeys);
     }
@@ -208,7 +212,7 @@ function* checkVolumes({ volumes }: Project): Generator<Refusal> {
     });
 
     const { external = false, driver = 'local', driver_opts: driverOptions } = volume;
-    // An unset device or type is as harmless as `tmpfs`.
+    // A plain volume has no device and no type. It is as harmless as a volume in memory, so both default to `tmpfs`.
     const { device = 'tmpfs', type = 'tmpfs' } = driverOptions ?? {};
     const hasExternalStorage = driver !== 'local' || device !== 'tmpfs' || type !== 'tmpfs';
 
@@ -216,8 +220,8 @@ function* checkVolumes({ volumes }: Project): Generator<Refusal> {
       yield createRefusal('is external, so faults could damage data outside the project');
     } else if (typeof device === 'string' && isSensitiveHostPath(device)) {
       yield createRefusal(describeHostAccess(device));
-      // A volume that binds a host directory is accepted, because the lab can copy that directory.
     } else if (hasExternalStorage && findBoundHostPath(volume) === null) {
+      // The only external storage that the lab can copy is a host directory, and this volume binds none.
       yield createRefusal('stores its data outside the project, where the lab cannot copy it');
     }
   }

@@ -1,9 +1,9 @@
 /**
- * Implements the command `chaos new`, which writes a first target file and a first scenario for a compose project. A
+ * Implements the command `chaos new`, which drafts a first target file and a first scenario for a compose project. A
  * target file describes the project to the lab, and a scenario lists the faults to inject.
  *
- * The draft starts from what the compose files suggest (./survey.ts). By default, the lab also starts a copy of the
- * project once to correct those guesses (./observation.ts).
+ * The lab first guesses the services and their ports from the compose files (./survey.ts). By default, it also starts a
+ * copy of the project once to correct those guesses (./observation.ts).
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -33,8 +33,8 @@ export interface ScaffoldChoices {
   /** How long the services may take to get ready. */
   readonly startLimitMs?: number | undefined;
   /**
-   * The user's own workload, which the command `sweep` passes. Normally the lab's clients repeat one request, the
-   * `steady` probe. With a workload, the target has no such probe, and allows no service to restart.
+   * The user's own workload, which the command `sweep` passes. It replaces the `steady` probe, which is the request
+   * that the lab's clients normally repeat. A target with a workload also allows no service to restart.
    */
   readonly workload?: { readonly module: string } | { readonly command: string } | undefined;
 }
@@ -246,7 +246,7 @@ function getTargetHeader({ start, workload }: ScaffoldChoices): string {
 
 /** Reads the compose project, starts a copy unless the user has declined that, and drafts a target and a scenario. */
 async function examineAndDraft(startFields: object, options: ScaffoldOptions) {
-  // The start fields are validated as part of a target file, which gets placeholders for its other required fields.
+  // Only a complete target file can be validated, so placeholders are added for the other required fields.
   const placeholderFields = {
     name: 'new',
     services: { none: { ports: { none: 1 } } },
@@ -260,11 +260,11 @@ async function examineAndDraft(startFields: object, options: ScaffoldOptions) {
   // The placeholder service is removed again.
   const target = { ...description, services: {} };
 
-  // A real run generates the variable `secret`. Any value will do for reading the compose files.
+  // Compose files may use the variable `secret`, which a real run generates. Any value will do for reading them.
   const env = createComposeEnvironment(target, { ...target.variables, secret: 'secret' });
   const project = await readProject(target, null, { env, signal: options.signal });
-  // This check refuses a project of which the lab cannot run an isolated copy. It gets a placeholder name, because it
-  // would otherwise mistake the user's running project for the lab's copy.
+  // This check throws if the lab cannot run an isolated copy of the project. The name is replaced, so that the check
+  // does not mistake the user's running project for the lab's copy.
   await requireIsolatableProject({ ...project, name: 'new' }, target);
 
   const guesses = await surveyServices(project);

@@ -54,8 +54,9 @@ export function createComposeTargetSchema(description: TargetDescription, stable
     findProblem: (steps) => findUnsupportedFaultReason(listFaultSpecs({ steps }), description),
   };
 
-  const callLimitMs = description.command === undefined ? undefined : COMMAND_LIMIT_MS;
-  const extendedFields = addUserExtensions(builtInSchema, description.extensions, callLimitMs);
+  // The lab waits for every kind of call to succeed. A run of the target's `command` counts as one call.
+  const successLimitMs = description.command === undefined ? undefined : COMMAND_LIMIT_MS;
+  const extendedFields = addUserExtensions(builtInSchema, description.extensions, successLimitMs);
   return { ...builtInSchema, ...extendedFields };
 }
 
@@ -137,7 +138,7 @@ function computeLayout(description: TargetDescription): Layout {
     dependentCount: servicePairs.filter(([, toService]) => toService === name).length,
   }));
 
-  // A layout calls a node a server only if clients connect to it. A database behind it is a dependency.
+  // In a layout, a server is a node to which clients connect. A node behind it, such as a database, is a dependency.
   const servers = services.filter(({ isServer }) => isServer);
   // The services on which the most other services depend come first.
   const dependencies = services

@@ -40,9 +40,9 @@ interface Streak {
 }
 
 /**
- * A single failure normally means that a node is not serving. In two cases, occasional failures are tolerated: before
- * the first fault, and for a success type that was already unreliable ("flaky") back then. In these cases, it takes
- * this many failures in a row.
+ * Normally, one failure means that a node is not serving. This many failures in a row are needed instead:
+ * - before the first fault
+ * - for a "flaky" success type, which sometimes failed even before the first fault
  */
 const CONSECUTIVE_FAILURE_LIMIT = 5;
 

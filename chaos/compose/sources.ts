@@ -48,8 +48,8 @@ export function findComposeSources(args: ComposeSources, shellEnv = process.env)
     ? findComposeFiles(workingDirectory, env)
     : args.compose.map((file) => path.resolve(file));
 
-  // Unless env files are named, compose reads the .env file next to the first compose file by itself. If the working
-  // directory has a different .env file, the result must name both.
+  // By default, compose finds the .env file next to the first compose file, so that file need not be named. A .env file
+  // in another working directory must be named. That turns off the default, so both files are then listed.
   const projectDotEnv = path.join(path.dirname(composeFiles[0] ?? ''), '.env');
   const hasSeparateDotEnv = usesWorkingDotEnv && projectDotEnv !== workingDotEnv;
   const implicitEnvFiles = hasSeparateDotEnv ? filterExisting([projectDotEnv, workingDotEnv]) : [];

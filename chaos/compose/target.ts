@@ -191,8 +191,7 @@ export async function readTargetDescription(
   const locate = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(file), name);
   const toAbsolutePath = (name: string): string => path.resolve(locate(name));
 
-  // The file is validated twice. The first validation must come before the module's code runs, and only the second can
-  // check the rules that depend on whether the module exports an adapter.
+  // The file is validated a second time here, because some rules depend on whether the module exports an adapter.
   const userModule = moduleFile === undefined ? null : await importUserModule(toAbsolutePath(moduleFile));
   if (userModule !== null) parseText(source, createTargetFileSchema(userModule.adapter !== null), file);
 
@@ -456,7 +455,7 @@ function* checkProbe(
     yield [probePath, `the port ${role} is UDP; use a command or connect, or name a TCP port in \`port\``];
   }
 
-  // Every probe may also use the name of its node and its own body.
+  // Every probe may also use the placeholders `node` (the name of its node) and `body` (the probe's body).
   const variableNames = [...extraVariables, 'node', 'body', ...listVariableNames(target)];
   for (const template of listProbeTemplates(probe)) {
     for (const message of findTemplateProblems(template, variableNames)) yield [probePath, message];

@@ -1,7 +1,6 @@
 /**
- * The checkers for the claims `availability` and `recovery` of a compose project. They read
- * the outages and recovery times that ./recovery-workload.ts has recorded, and compare them with the budgets (time
- * limits) in the target file. The budgets apply exactly, without any tolerance.
+ * The checkers for the claims `availability` and `recovery` of a Docker Compose project under test. They compare the
+ * recorded outages and recovery times with their budgets (time limits), without any tolerance.
  */
 import {
   LONGEST_GAP_MEASUREMENT,
@@ -31,12 +30,12 @@ export function createAvailabilityChecker(budgetMs: number): Checker {
  */
 export function createRecoveryChecker(budgetMs: number | null): Checker {
   const begin = deferCheck((observed) => {
-    // `checkBudget` ignores the fault id in the name, and checks the recoveries from all faults. The 0 is a
-    // placeholder.
+    // The name of a recovery measurement contains a fault id. `checkBudget` checks the recoveries from all faults and
+    // ignores that id, so 0 is a placeholder.
     const finding = checkBudget(observed, formatRecoveryMeasurementName(0), budgetMs ?? Infinity);
 
-    // `f` is the kind of an operation. A probe that normally gets a 4xx response shows little about a recovery, so it
-    // causes a warning.
+    // `f` is the kind of an operation. If the probe gets a 4xx response even from a healthy system, it says little
+    // about a recovery, so a warning is added.
     const has4xxProbe = observed.operations.some(
       (operation) => operation.f === 'probe' && operation.value === '4xx',
     );

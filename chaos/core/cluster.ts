@@ -1,11 +1,12 @@
 /**
- * The interfaces of a cluster, which is the set of nodes into which the lab injects faults. A backend (containers,
- * processes or the simulator) implements these interfaces, and the faults are written against them.
+ * The interfaces of a cluster, which is the set of nodes into which the chaos lab injects faults. A backend
+ * (containers, processes or the simulator) implements these interfaces, and the faults are written against them.
  *
- * Every node can be started, stopped, killed and frozen. Everything else is an optional capability. A kind of fault
- * names the capability that it needs, and is unsupported on a cluster that lacks it.
+ * Every node can be started, stopped and killed. The optional members of the interfaces are called capabilities. A
+ * fault that needs a capability is unsupported on a cluster that lacks it.
  *
- * A port is identified by its role, which is a name such as `http` that the target gives to that port.
+ * The target is the system under test. It gives each of its ports a name such as `http`, which is called the port's
+ * role.
  */
 import type { FaultSpec, DropRules, NodesSpec } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
@@ -33,7 +34,7 @@ export interface Cluster {
   /** The clock of a backend that has its own time, such as the simulator. Default: the machine's clock. */
   readonly time?: Time;
   readonly network?: Network;
-  /** The known pairs of node names in which the first node opens connections to the second. */
+  /** Which nodes are known to open connections to which other nodes, as pairs of node names. */
   readonly dependencies?: readonly (readonly [from: string, to: string])[];
 
   /**
@@ -44,12 +45,12 @@ export interface Cluster {
    */
   findLeader?(): Promise<string | null>;
   /**
-   * Returns why a capability that the backend normally offers is unavailable on this machine, in this run or for these
-   * nodes. Returns null if the capability is available.
+   * Returns why a capability cannot be used for these nodes, for example because this machine does not support it.
+   * Returns null if the capability is available.
    */
   explainMissingCapability?(capability: Capability, nodeNames: readonly string[]): string | null;
   /**
-   * Checks that only these nodes use their disks.
+   * Checks that no other node or process uses the disks of these nodes.
    *
    * @throws FaultError if anything else uses one of the disks.
    */
@@ -192,7 +193,7 @@ export interface Network {
   link?(description: LinkFault, selectCondition: LinkConditionSelector): Fault;
   /** Creates a fault that makes the nodes' DNS lookups fail. */
   dns?(spec: NodesSpec): Fault;
-  /** Returns why the network cannot create this particular fault although it has the capability, or null if it can. */
+  /** Returns why the network cannot create a fault with these particular settings, or null if it can. */
   findUnsupportedReason?(spec: FaultSpec): string | null;
 }
 
@@ -266,8 +267,8 @@ export interface SyscallTracer {
   /**
    * Waits a few seconds for the node to make the given call, and injects a failure at that call.
    *
-   * @param failure `kill` suspends the call and kills the node. An error code makes the call fail with that code, and
-   *   if the node then exits, the exit does not count as a crash.
+   * @param failure With `kill`, the node is killed during the call. With an error code, the call fails with that code.
+   *   A node that exits because of this error does not count as crashed.
    * @returns Whether the node made the call.
    */
   injectFailure(call: FileSyscall, failure: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
@@ -307,8 +308,8 @@ export interface NodeDisk {
   /** Undoes `fill`, and returns the number of free bytes. */
   empty?(): Promise<number>;
   /**
-   * Writes a marker file without flushing it. A power loss must destroy that file, so its survival shows that something
-   * flushed the disk. Call this before the nodes are killed.
+   * Writes a marker file without flushing it. Call this before the nodes are killed for a simulated power loss. If the
+   * marker survives, the simulation has failed to discard the unflushed writes.
    */
   writeUnflushed?(): Promise<void>;
   /**
@@ -349,7 +350,7 @@ export interface Death {
   readonly node: string;
   /** The exit code, or null if a signal ended the process. */
   readonly exitCode: number | null;
-  /** The last lines of the node's log. Stored histories use this field name. */
+  /** The last lines of the node's log. */
   readonly said: string;
   /** True if the target allows this node to exit and restart, so that the exit is not a failure. */
   readonly isExcused?: true;

@@ -2,10 +2,9 @@
  * Defines kinds of faults, such as `kill` or `partition`, and creates faults from their specs. A spec is the JSON
  * description of one fault (see ./fault-spec.ts).
  *
- * Each kind is written once against the capabilities of a cluster (see ./cluster.ts), so it works with every backend
- * that has those capabilities. A target lists the kinds that it supports. That list determines the verbs (step names)
- * of its scenarios, the validation of specs, the preparation of the cluster, the checks of the command `doctor`, and
- * the page docs/reference/faults.md.
+ * A kind uses only the capabilities of a cluster (see ./cluster.ts), so it works with every backend that has those
+ * capabilities. Each target (a system under test) lists the kinds that it supports. A scenario uses a kind through a
+ * verb, which is the name of a step.
  */
 import { z } from 'zod';
 import type { Capability, Cluster } from './cluster.ts';

@@ -23,8 +23,8 @@ export const nodesSchema = z
   .describe('the nodes that the fault affects');
 
 /**
- * The schema of a spec's field `ports`, which selects ports by their role (their name in the target). A fault matches
- * the port at both ends of a connection, because either node may have opened that connection.
+ * The schema of a spec's field `ports`, which selects ports by their role (their name in the target). A fault affects a
+ * connection if either end uses a selected port.
  */
 export const portsSchema = z
   .array(Name)

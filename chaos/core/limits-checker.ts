@@ -28,7 +28,7 @@ class LimitsCheckerState implements CheckerState {
 
   evaluate(): Finding {
     const violations = this.#timeoutEvents.map((event) => {
-      // The error is created again only to get the same message as during the run.
+      // The error is not thrown. It only formats the message, in the same words as during the run.
       const { what: awaitedEvent, limitMs, seen: lastObservation } = event.value;
       const error = new LimitExceededError(awaitedEvent, limitMs, lastObservation);
       return { what: error.message, at: event.time, node: null };

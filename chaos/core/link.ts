@@ -40,7 +40,7 @@ export interface Toxic {
   readonly slowCloseMs?: number | undefined;
   /** If true, every open connection and every new connection is broken with a TCP reset. */
   readonly reset?: boolean | undefined;
-  /** If true, the connections that are open when the fault begins are closed, so that their handshakes are repeated. */
+  /** If true, the fault begins by closing all open connections, so that it also affects their new handshakes. */
   readonly fresh?: boolean | undefined;
   /**
    * The side that receives no data, as if a firewall dropped the packets to it. See ../backends/proxy/proxy.ts for the

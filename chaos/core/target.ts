@@ -1,11 +1,12 @@
 /**
- * Defines `Target`, the interface through which the lab knows a system under test. A target file describes a target in
- * YAML (see ../compose), and a plug-in implements a target in code.
+ * Defines `Target`, the interface between the chaos lab and a system under test. A target is either described in a YAML
+ * target file (see ../compose), or implemented in code by a plug-in.
  *
- * The folder chaos/core is the lowest layer of the lab, and is independent of any particular system. To run a scenario
- * (a description of faults and of the claims to check), the lab opens the target's cluster, starts the workloads,
- * injects the faults and records a history. Checkers then evaluate that history. A target's gate is the list of
- * scenarios that it must pass. Read these files next:
+ * A scenario describes faults and the claims to check. To run it, the lab opens the target's cluster, starts the
+ * workloads, injects the faults and records a history. Checkers then evaluate that history. A target's gate is the list
+ * of scenarios that it must pass.
+ *
+ * Read these files next:
  *
  * - ./cluster.ts defines the nodes and their capabilities.
  * - ./fault-kind.ts and ./fault.ts define faults.
@@ -23,10 +24,7 @@ import type { Scenario } from './scenario/scenario.ts';
 import type { TargetSchema } from './scenario/target-schema.ts';
 
 export interface Target extends TargetSchema, TargetTexts {
-  /**
-   * The name of the target in its results. Anybody can choose any name, so the name alone proves nothing. See
-   * `hasFixedGate` for what the command `verify` trusts.
-   */
+  /** The name of the target in its results. */
   readonly name: string;
   /**
    * The columns of the table in the gate's report. Each is the name of a checker, or the id of a promise (a documented
@@ -39,12 +37,10 @@ export interface Target extends TargetSchema, TargetTexts {
   /** The scenarios that the command `run` finds by name and `list` prints. Default: the scenarios of the gate. */
   readonly scenarios?: ReadonlyMap<string, Scenario>;
   /**
-   * Whether the command `verify` can insist on this target's gate. That command checks an evidence pack, which is a
-   * signed archive of results. If this flag is set and the pack has this target's name, `verify` compares the checkers
-   * and steps of each scenario with the gate, and detects missing scenarios. For that to work, the gate must run each
-   * scenario once, with the same seed and the same number of nodes.
+   * Whether the gate always runs each scenario once, with the same seed and the same number of nodes. Default: false.
    *
-   * Default: false, and `verify` then takes the claims of each run from the pack itself.
+   * The command `verify` checks a signed archive of results. If the gate is fixed, `verify` also checks that the
+   * archive contains every scenario of the gate, with the same checkers and steps.
    */
   readonly hasFixedGate?: boolean;
   /** Whether results leave out the diagnosis, which looks for errors in the nodes' logs. Default: false. */
@@ -54,33 +50,30 @@ export interface Target extends TargetSchema, TargetTexts {
   /** The smallest number of nodes that a user may request. Default: 1. */
   readonly minNodes?: number;
   /**
-   * The roles (names) of the ports that the command `explore` may cut individually. By default, it cuts all ports
-   * together. `explore` searches for bugs with generated faults, and writes a test for each bug that it finds.
+   * The command `explore` searches for bugs with generated faults, and writes a test for each bug that it finds. This
+   * field names the ports that `explore` may cut individually. By default, it cuts all ports together.
    */
   readonly peerPorts?: readonly string[];
   /**
-   * Returns how often the scenario must be repeated with the option `--strict-timing`, which needs enough samples of
-   * each measured time. A target without time budgets omits this method.
+   * Returns how many rounds of the scenario are needed to collect enough time measurements for the option
+   * `--strict-timing`. A target without limits on its timing omits this method.
    */
   countStrictRounds?(scenario: Scenario, backend: LabBackend): number;
   /**
-   * Creates the object that writes the gate's output line for each scenario of one run. Without this method, each line
-   * has only a verdict and a duration.
+   * Creates a summarizer, which describes each scenario of a run in one line of the gate's output. Without this method,
+   * each line has only a verdict and a duration.
    */
   createSummarizer?(nodeNames: readonly string[]): ScenarioSummarizer;
   /**
-   * Returns the code that selects this target in a test that `explore` generates, such as `Lab.target('t.yml')`.
-   * Returns null if no test can be generated.
+   * Returns the source code with which a generated test selects this target, such as `Lab.target('t.yml')`. Returns
+   * null if `explore` cannot generate tests for this target.
    */
   formatBuilder?(nodeCount: number | null, backend: LabBackend): string | null;
   /** Maps each name that the code from `formatBuilder` needs, other than `Lab`, to the package that exports it. */
   readonly builderImports?: Readonly<Record<string, string>>;
   /** The names of the claims that the target file states explicitly, without the defaults of its workloads. */
   readonly explicitClaims?: readonly string[];
-  /**
-   * True if one workload is a shell command of the user, such as `npm test`. That command may in turn run the tests
-   * that the lab generates.
-   */
+  /** True if one workload is a shell command of the user, such as `npm test`. */
   readonly hasCommand?: boolean;
 
   /**
@@ -131,13 +124,13 @@ export interface GateEntry {
   /** The names of the checkers that are expected to fail in this scenario. */
   readonly breaks?: readonly string[];
   /**
-   * Entries with the same value here run one after another on a shared cluster, as chapters of one history. By default,
-   * each entry gets its own cluster.
+   * A name for the cluster. Entries with the same name run one after another on one cluster, and share one history. By
+   * default, each entry gets its own cluster.
    */
   readonly cluster?: string;
   /** Restricts the entry to one backend. By default, the entry runs in every backend. */
   readonly backend?: LabBackend;
-  /** True if the entry also belongs to the quick gate, which is the short gate that runs for a `--default-target`. */
+  /** True if the entry also belongs to the quick gate, which is a short selection from the full gate. */
   readonly isInQuickGate?: boolean;
 }
 
@@ -155,7 +148,9 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, RequiredClus
   readonly backend: LabBackend;
   /** The number of nodes that serve clients, or null for the target's default. */
   readonly nodes: number | null;
-  /** The planned steps of the run. A random scenario may still replace faults that the cluster does not support. */
+  /**
+   * The planned steps of the run. In a random scenario, faults that the cluster does not support may be replaced later.
+   */
   readonly schedule: Schedule;
   /** Lists all faults of the schedule, and any further faults that the caller of the run may inject. */
   readonly preparation: Preparation;

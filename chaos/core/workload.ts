@@ -71,8 +71,9 @@ export interface WorkloadClients {
    */
   recover?(healedAt: number): Promise<void>;
   /**
-   * If true, the lab waits for the recovery before it verifies that the last fault of a round is gone. Because the
-   * nodes are up again by then, that verification includes connection attempts between them.
+   * After a fault is removed, the lab (this test tool) verifies that the fault is gone. If this flag is true, the check
+   * for the last fault of a round runs after `recover`. The nodes are up again by then, so the check can also try
+   * connections between them.
    */
   readonly verifiesHealAfterRecovery?: boolean;
   /**
@@ -140,10 +141,10 @@ interface ActiveFaultTiming {
 }
 
 /**
- * Waits until a part of a step's planned duration has passed. If other steps are planned to run within that time, it
- * also waits until they have ended.
+ * Waits for a step's planned duration, or for a fraction of it. If the scenario plans other steps during that time, the
+ * function also waits for those steps to end.
  *
- * @param fraction The part of the duration to wait for. Default: 1, which is the whole duration.
+ * @param fraction For example, 0.5 waits for half of the duration. Default: 1.
  */
 export type FaultHold = (fraction?: number) => Promise<void>;
 

@@ -1,10 +1,13 @@
 /**
- * Implements the `explore` command. The command runs random combinations of faults against a target (the system under
- * test) until one of the target's claims is violated. It then writes the failure as a scenario file and as a jest test,
- * and prints which faults it has covered.
+ * Implements the `explore` command. It runs random combinations of faults against a target (the system under test)
+ * until the target violates one of its claims (guarantees). It then writes the failure as a scenario file and as a jest
+ * test, and prints which faults it has covered.
  *
- * A variant (`kind`) is a type of fault with fixed options. A choice is a variant together with its victims (`who`). A
- * generated fault is a choice with its timing. A run has several rounds of faults.
+ * Terms:
+ *
+ * - A variant is a type of fault with fixed options. Its name is in the field `kind`.
+ * - A choice is a variant together with the nodes that it affects, which are in the field `who`.
+ * - A generated fault is a choice together with its timing. A run has several rounds of such faults.
  *
  * In this folder, read ./search.ts next for the search itself, and ./failure-files.ts for the generated files.
  */
@@ -75,7 +78,10 @@ export interface ExploreResult {
   readonly failure: ReportedFailure | null;
 }
 
-/** A target's time budget for a recovery assumes a single fault. Faults overlap here, so a lower budget is raised. */
+/**
+ * The search allows at least this long for a recovery. A target's own budget assumes one fault, but faults overlap
+ * here.
+ */
 const MIN_RECOVERY_BUDGET_MS = 60_000;
 /** Matches the progress messages of a run that are worth showing: the start of a fault, and the build of an image. */
 const NOTABLE_PROGRESS_LINE = /^(#\d+ [\w-]+:|building )/;
@@ -258,7 +264,8 @@ async function runFaults(
 
   const { provenStepIds, lastStartedRound } = await readRunProgress(directory, faults);
   const hasEndedEarly = results.aborts.length > 0;
-  // If the run ended because the next round could not begin, for example without a leader, that round counts as tried.
+  // A run ends early if its next round cannot begin, for example because there is no leader. That round still counts as
+  // started.
   const wasNextRoundBlocked = hasEndedEarly && lastStartedRound > 0;
   const failedCheckerNames = results.verdict === 'fail' ? listFailedCheckers(results) : [];
   return {

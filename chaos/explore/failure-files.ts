@@ -42,9 +42,7 @@ export interface TestTargetInfo {
    * The code that selects the target, such as `Lab.target('target.yml')`, or null if a test cannot start the target.
    */
   readonly builderCode: string | null;
-  /**
-   * Whether the target runs a user's command as its workload. That command may be jest, and so run the generated test.
-   */
+  /** Whether the target's workload is a command of the user, such as `npm test`, which may run the generated test. */
   readonly hasCommand?: boolean | undefined;
   /** The names that `builderCode` needs besides `Lab`, each with the package that exports it. */
   readonly builderImports?: Target['builderImports'] | undefined;
@@ -53,8 +51,8 @@ export interface TestTargetInfo {
 /** The `hypothesis` of a scenario has at most 1,000 characters, so the description within it is cut to this length. */
 const MAX_DESCRIPTION_CHARS = 900;
 /**
- * A scenario's name has at most 40 characters. It has the form `<target>-<checker>-<seed>`, with up to 8 digits for the
- * seed.
+ * A scenario's name has the form `<target>-<checker>-<seed>`, and at most 40 characters. The seed and the hyphens take
+ * 10 of them, which leaves 30 for these two parts.
  */
 const MAX_TARGET_NAME_CHARS = 12;
 const MAX_CHECKER_NAME_CHARS = 18;

@@ -206,8 +206,8 @@ export class FailureSearch {
       if (secondFailedAttempt === null) return { ...failure, repeated: { failed: 0, of: 1 } };
     }
 
-    // Most failures need only one fault, and such runs are the shortest. The first fault of each round is therefore
-    // tried alone. Its `moment` is `calm`, because no other fault is active when it begins.
+    // Most failures need only one fault, so the first fault of each round is tried alone. Such a fault has the `moment`
+    // `calm`, which means that no other fault is active when it begins.
     const firstFaults = failure.steps.filter(({ moment }) => moment === 'calm');
     const smallestFailure = await this.#reproducer.shrink(failure, { stepsToTryAlone: firstFaults });
     return await this.#reproducer.repeat(smallestFailure);
@@ -215,8 +215,8 @@ export class FailureSearch {
 }
 
 /**
- * Returns whether the generator may have created the fault from this choice. For the second fault of a round, `who` is
- * not compared. The generator may have replaced a role such as `leader` with a position such as `first` there.
+ * Returns whether the generator may have created the fault from this choice. For the second fault of a round, only the
+ * kind is compared, because the generator may have changed `who`, for example from `leader` to `first`.
  */
 function mayComeFromChoice(fault: GeneratedFault, choice: FaultChoice): boolean {
   const isSecondFault = fault.moment !== 'calm';

@@ -78,6 +78,7 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
 
   const steps: FaultSteps = {
     name: 'clock',
+    // This text describes how the fault is produced.
     means: `the clock of ${node.name} jumps by ${jumpMs} ms and runs ${driftPpm} ppm fast`,
     inject: async () => {
       baselineOffsetMs = await nodeClock.measureOffsetMs();
@@ -87,8 +88,8 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
     checkActive: async () => {
       const elapsedMs = labTime.getEpochMs() - injectedAtMs;
       const expectedMs = jumpMs + driftRate * elapsedMs;
-      // `uncertaintyMs` is the error of a measurement. The node may also take `lagMs` to notice a change of its clock,
-      // so the tolerance includes the drift in twice that time.
+      // A measurement has an error of `uncertaintyMs`. In addition, the node may take `lagMs` to notice a change of its
+      // clock. The tolerance allows for the drift during twice that lag.
       const toleranceMs = nodeClock.uncertaintyMs + Math.abs(driftRate) * 2 * nodeClock.lagMs;
       // A shift of up to twice the tolerance could be an error of measurement, so it would prove nothing.
       const isConclusive = Math.abs(expectedMs) > 2 * toleranceMs;

@@ -3,8 +3,7 @@
  * has one bit flipped, or has its first page overwritten with zeros.
  *
  * When the fault is healed, the node may either repair the damage or refuse to start. If the node refuses, the lab
- * restores the undamaged file, and notes the refusal in the evidence (the observations that the run reports for the
- * fault).
+ * (this fault injection tool) restores the undamaged file, and notes the refusal in the run's report.
  */
 import { z } from 'zod';
 import { NodeStartError } from '../core/cluster.ts';
@@ -73,6 +72,7 @@ export const corrupt: FaultKind<CorruptSpec> = {
   name: 'corrupt',
   label: 'damaged store',
   fields,
+  // The cluster must be able to run scripts in the state directory of a stopped node.
   needs: 'runInStateDirectory',
   effect: 'stopped',
   destroysState: true,
@@ -98,8 +98,6 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
   // Refusing to start on a damaged file is correct behaviour, so a refusal is recorded as a check that passes.
   const refusalChecks: EvidenceCheck[] = [];
 
-  // `lift` undoes a fault, which here means restarting the node, and returns the time at which the node ran again.
-  // `heal` does the same, and also collects evidence that the fault is gone.
   const restoreFileAndRestart = async (startError: unknown): Promise<number> => {
     if (!(startError instanceof NodeStartError)) throw startError;
 
@@ -107,8 +105,9 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
       claim: `${node.name} refused to start with the damaged file, so the lab restored the file: ${startError.message}`,
       holds: true,
     });
-    // `damageFile` has saved the original content in .lab-undamaged, and the file's path in .lab-damaged.
+    // `damageFile` below has saved the original content in .lab-undamaged, and the file's path in .lab-damaged.
     await runScript(node, 'cp .lab-undamaged "$(cat .lab-damaged)"');
+    // Lifting a fault undoes it. For the kill, this restarts the node, and returns the time of the restart.
     return killFault.lift();
   };
   const lift = (): Promise<number> => killFault.lift().catch(restoreFileAndRestart);
@@ -122,6 +121,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
   return {
     ...killAndDamageFault,
     lift,
+    // `heal` lifts the fault, and also collects evidence that the fault is gone.
     heal: async (options) => {
       await lift();
       const evidence = await killFault.heal(options);

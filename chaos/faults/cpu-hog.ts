@@ -19,9 +19,8 @@ const fields = {
 };
 
 /**
- * The processor time that the hogs must have used for the fault to count as effective. It is twice the time that
- * Node.js needs to start. The minimum is low because the hogs' share depends on the node's CPU quota and on the
- * machine's load.
+ * The processor time that the hogs must have used for the fault to count as effective. Merely starting a hog takes
+ * about half as long. A higher minimum could be missed on a busy machine, or under a CPU quota.
  */
 const MIN_USED_CPU_MS = 150;
 

@@ -11,10 +11,9 @@ import type { ProcessSteps } from './parts/process-fault.ts';
 const CRASH_STEPS: ProcessSteps = {
   kind: 'crash',
   descriptionPrefix: 'SIGKILL (bypassing the container engine, so that the restart policy applies) to',
-  // The method `crash` is optional. It exists here, because `needs` below demands it from the cluster.
+  // `node.crash` is optional, but `needs: 'crash'` below restricts this fault to clusters that provide it.
   inject: (node) => requireCapability(node.crash?.()),
-  // Healing must return the time since which the node has been running. The restart policy restarts the node, so there
-  // is nothing else to do.
+  // The restart policy restarts the node, so `heal` only returns the time of the recovery.
   heal: async () => Date.now(),
   checkStatus: (nodeName, status, statusBefore) => {
     // `incarnation` is an ID that changes with each start of the process. It is null while the process does not run.

@@ -25,8 +25,8 @@ export const diskFull: FaultKind<NodesSpec> = {
   label: 'disk full',
   needs: 'disk',
   effect: 'no-writes',
-  // The lab picks this variant when it generates random faults. It hits one random node. Only the scenario `random`
-  // uses it. The command `explore` does not, because it overlaps faults, and a second fault would spoil the proof.
+  // The scenario `random` may inject this fault, on one random node. The command `explore` may not, because it overlaps
+  // faults, and a second fault would spoil the evidence that the disk is full.
   exploreVariants: { 'disk-full': { victims: ['one'], only: 'random' } },
   docs: {
     does: 'Fills the disk with a file.',
@@ -88,8 +88,7 @@ async function checkWrites(node: DiskUser, shouldBeFull: boolean): Promise<reado
 
   let result = await node.tryWrite(shouldBeFull ? LARGE_WRITE_CHARACTERS : SMALL_WRITE_CHARACTERS);
   if (shouldBeFull) {
-    // The writes continue until the node refuses one. The result null means that it refuses for another reason than its
-    // disk.
+    // Write until the node refuses. A null result means that the refusal has a cause other than the disk.
     for (let writeCount = 1; writeCount < MAX_LARGE_WRITES; writeCount += 1) {
       if (result === null || !result.isAccepted) break;
       result = await node.tryWrite(LARGE_WRITE_CHARACTERS);

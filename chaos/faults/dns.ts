@@ -10,8 +10,8 @@ export const dns: FaultKind<NodesSpec> = {
   name: 'dns',
   label: 'no name resolution',
   needs: 'dns',
-  // When the lab generates faults to search for bugs, it tries this variant on one node. Only the scenario `random`
-  // uses it. The command `explore` overlaps faults, and a second fault would spoil the proof of this one.
+  // The scenario `random` may inject this fault, on one random node. The command `explore` may not, because it overlaps
+  // faults, and a second fault would spoil the evidence for this one.
   exploreVariants: { dns: { victims: ['one'], only: 'random' } },
   docs: {
     does: 'Drops the responses of the DNS server.',

@@ -9,11 +9,11 @@ import { createProcessFault } from './parts/process-fault.ts';
 
 export const kill: FaultKind<NodesSpec> = {
   ...createSignalFaultKind('kill', 'killed', 'SIGKILL', (node) => node.kill()),
-  // These variants are tried when the lab generates random faults to search for bugs. Variants with a lower `rank` are
-  // tried first, and `victims` are the roles of the nodes to hit.
+  // The command `explore` searches for bugs with random faults. It tries variants with a lower `rank` first. `victims`
+  // lists the choices of nodes to kill.
   exploreVariants: { kill: { rank: 6, victims: ['leader', 'majority', 'all', 'follower'] } },
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run. Here, each
-  // service is such a point.
+  // The command `sweep` injects one fault at a time. With `point: 'service'`, it tries the variant on each service of
+  // the system under test.
   sweepVariants: {
     kill: { rank: 3, point: 'service', description: 'the service is killed' },
     away: {

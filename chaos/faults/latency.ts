@@ -56,8 +56,8 @@ export const latency: FaultKind<InferSpec<typeof fields>> = {
       }),
     ),
   },
-  // When the lab generates random faults to search for bugs, it uses this variant, which delays the leader's traffic.
-  // Variants are tried in the order of their `rank`, and 14 is the last of the built-in ranks.
+  // The lab's random search for bugs uses this variant, which delays the traffic of the cluster's leader. The search
+  // tries the variants of all faults in ascending order of `rank`, and this one comes last.
   exploreVariants: { latency: { rank: 14, fields: { by: '200ms' }, victims: ['leader'] } },
   docs: {
     does: 'Delays what the nodes send and receive.',

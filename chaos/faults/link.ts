@@ -20,7 +20,7 @@ import { Duration } from '../core/util/files.ts';
 import { requireCapability } from './parts/required-capability.ts';
 import { addEvidenceChecks } from './parts/fault-extension.ts';
 
-/** The maximum number of different first words of requests that are listed when a fault has had no effect. */
+/** If a fault has had no effect, its error lists the first words of the observed requests, up to this many. */
 const MAX_SAMPLED_WORDS = 8;
 
 // NaN, which stands for a malformed duration, passes this check because `Duration` already reports it.
@@ -113,20 +113,20 @@ const OPTIONS = {
     .enum(['request', 'response'])
     .optional()
     .describe(
-      'The fault affects only this direction. By default, it affects both. With ' +
-        '`delay` and `status`, the fault acts before the server handles the request ' +
-        '(`request`, the default) or afterwards (`response`).',
+      'For most effects, this is the direction that the fault affects (default: both). ' +
+        'For `delay` and `status`, it is the moment at which the fault acts: before the ' +
+        'server handles the request (`request`, the default) or afterwards (`response`).',
     ),
   ...REQUEST_FILTERS,
 };
 
-/** The schemas of the fault's options. */
+/** The schemas of all options of the fault: the nodes at both ends of the connections, and the `OPTIONS` above. */
 const fields = {
   nodes: nodesSchema,
   from: nodesSchema
     .optional()
     .describe(
-      `Only connections that these nodes open are affected. The name ${TEST_PROCESS} ` +
+      `Only connections that these nodes open are affected. The name \`${TEST_PROCESS}\` ` +
         'stands for the test process. By default, all connections are affected.',
     ),
   ...OPTIONS,
@@ -145,10 +145,13 @@ export type PredicateEvaluator = (predicateId: number, requestText: string) => P
 const SourceNames = z.union([z.string(), z.array(z.string()).min(1)]).optional();
 
 /**
- * The variants of this fault that a sweep tries on each message that it has recorded in a fault-free run.
+ * The variants of this fault that a sweep tries. A sweep records the messages of a fault-free run, and then disturbs
+ * each message in turn.
  *
  * - `rank`: Variants with a lower rank are tried first. The ranks are shared with the variants of other faults.
- * - `contrast`: The most similar variant. If the system passes with that one, their difference explains a failure.
+ * - `contrast`: The name of the most similar variant. If this variant fails and that one passes, the difference between
+ *   them explains the failure.
+ * - `holdMs`: How long the fault lasts.
  * - `outlastsCalls`: The fault lasts at least as long as a call may take, which reveals a missing timeout.
  */
 const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
@@ -195,7 +198,7 @@ const LINK_VERB: Verb = {
   ...createFaultVerb(
     {
       from: SourceNames.describe(
-        `Only connections that these services or nodes open are affected. The name ${TEST_PROCESS} ` +
+        `Only connections that these services or nodes open are affected. The name \`${TEST_PROCESS}\` ` +
           'stands for the test process. By default, all connections are affected.',
       ),
       ...OPTIONS,
@@ -231,8 +234,8 @@ export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): Fau
     fields,
     needs: 'link',
     verbs: { link: LINK_VERB },
-    // The command `explore` tries these variants when it generates random faults to search for bugs. Their victims are
-    // the nodes that other nodes connect to, such as a database.
+    // The command `explore` tries these variants when it generates random faults to search for bugs. It injects them
+    // into `dependencies`, which are the nodes that other nodes connect to, such as a database.
     exploreVariants: {
       'lost-response': {
         rank: 1,
@@ -271,7 +274,8 @@ function createLinkFault(
   evaluatePredicate?: PredicateEvaluator,
 ): Fault {
   const description = describeLinkSpec(spec);
-  // With `reconnection`, the fault must hit twice: the selected request, and the first request of the next connection.
+  // A hit is one occasion on which the fault affects traffic. With `reconnection`, the fault must hit twice: the
+  // selected request, and the first request of the next connection.
   const summary = { kind: 'link', mechanism: description, minHits: spec.reconnection ? 2 : 1 };
   const sampledWords = new Set<string>();
   const fault = requireCapability(

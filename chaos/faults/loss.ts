@@ -25,8 +25,8 @@ export const loss: FaultKind<InferSpec<typeof fields>> = {
   label: 'packet loss',
   fields,
   needs: 'loss',
-  // When the lab generates faults to search for bugs, it tries this variant on the leader. Variants with a lower `rank`
-  // are tried first.
+  // The lab's automatic search for bugs tries this fault as 25 % loss on the leader. `rank` is the position in the
+  // search order of all faults, lowest first.
   exploreVariants: { loss: { rank: 13, fields: { percent: 25 }, victims: ['leader'] } },
   docs: {
     does: 'Drops packets at random.',

@@ -102,9 +102,10 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
   needs: 'cut',
   effect: 'links',
   verbs: VERBS,
-  // The lab tries these variants when it searches for bugs, starting with the lowest rank. `victims` lists the roles of
-  // the nodes to hit. `needsReplicas` requires at least three replicas, and `only: 'random'` restricts a variant to the
-  // scenario `random`.
+  // The variants that the lab tries when it searches for bugs, starting with the lowest `rank`:
+  // - `victims` lists the roles of the nodes to select.
+  // - `needsReplicas` means that the system must have at least three replicas.
+  // - `only: 'random'` means that only the scenario `random` uses the variant.
   exploreVariants: {
     isolate: { rank: 4, verb: 'isolate', victims: ['leader', 'follower', 'minority'] },
     'one-way': { rank: 8, verb: 'isolate', fields: { direction: 'in' }, victims: ['leader', 'follower'] },

@@ -20,7 +20,8 @@ export const powerLoss: FaultKind<NodesSpec> = {
   // The cluster must offer control over the nodes' disks.
   needs: 'disk',
   effect: 'stopped',
-  // The command `explore` searches for bugs with this fault, on these victims. It tries lower ranks first.
+  // The command `explore` searches for bugs by trying faults, lowest `rank` first. It tries this fault on all nodes, on
+  // a majority and on the leader. `only` keeps the fault out of the random scenarios.
   exploreVariants: { 'power-loss': { rank: 5, victims: ['all', 'majority', 'leader'], only: 'explore' } },
   docs: {
     does: 'Kills the node, and shuts down its disk without flushing it.',

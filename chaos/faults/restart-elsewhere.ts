@@ -17,15 +17,16 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   // The nodes of the cluster must have this optional method.
   needs: 'startElsewhere',
   effect: 'restarted',
-  // The commands `random` and `explore` generate faults to search for bugs. Only `random` uses this fault, on one node.
+  // The command `random`, which injects random faults, may apply this fault to one node. `explore` does not use it.
   exploreVariants: { 'restart-elsewhere': { victims: ['one'], only: 'random' } },
-  // A sweep injects one fault at a time at each point of a recorded run. It tries this fault once for each service, in
-  // the order of `rank`. If the system fails, the sweep compares the result with that of a plain `kill`.
+  // A sweep repeats a run many times, with one fault each time. It tries this fault once for each service.
   sweepVariants: {
     move: {
+      // Faults with a lower rank are tried first.
       rank: 4,
       point: 'service',
       description: 'the service restarts at another IP address',
+      // If the system fails, the sweep also tries a plain `kill`, to see whether the new address is the cause.
       contrast: 'kill',
     },
   },
@@ -45,8 +46,7 @@ function createAddressChangeFault(node: ClusterNode): StepFault {
   const checkRunsAtNewAddress = async (): Promise<EvidenceCheck> => {
     const portReaction = (await node.probe?.(RESPONSE_LIMIT_MS)) ?? null;
     if (portReaction === null) {
-      // The lab has no request with which to probe this node, so the restart alone proves the fault. Whether the node
-      // also becomes ready is a result of the test, which the checkers report.
+      // The lab cannot probe this node, so the restart alone proves the fault.
       return { claim: `${node.name} was started again`, holds: addresses.to !== '' };
     }
     return { claim: `${node.name} responds at its new address`, holds: portReaction === 'answered' };

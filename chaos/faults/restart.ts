@@ -21,9 +21,8 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
   name: 'restart',
   fields,
   effect: 'restarted',
-  // The lab picks from these variants when it generates random faults. Each variant hits one random node. Only the
-  // scenario `random` uses them. The command `explore` does not, because it overlaps faults, and a second fault would
-  // spoil the proof of the restart.
+  // The scenario `random` picks from these variants, and restarts one random node. The command `explore` does not use
+  // them. It runs several faults at once, and another fault could keep the lab from verifying the restart.
   exploreVariants: {
     restart: { fields: { how: 'sigterm' }, victims: ['one'], only: 'random' },
     'restart-killed': { fields: { how: 'sigkill' }, victims: ['one'], only: 'random' },
@@ -68,6 +67,7 @@ function createRestartSteps({ how }: InferSpec<typeof fields>): ProcessSteps {
         holds: isRunning && wasRunning && isNewProcess,
       };
     },
+    // After the restart, the node must respond on its port.
     portProbe: { expectedReaction: 'answered' },
   };
 }

@@ -55,6 +55,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
   const { label, baseKind, description, proof, isProven } = definition;
 
   const changeStateAndCheck = async (node: ClusterNode): Promise<EvidenceCheck> => {
+    // `changeState` is an optional method. `requireCapability` throws if the node lacks it.
     const checksums = await requireCapability(node.changeState?.(name));
     const beforeText = formatChecksum(checksums.before);
     const afterText = formatChecksum(checksums.after);

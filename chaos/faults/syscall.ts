@@ -17,7 +17,10 @@ const fields = {
   call: z.enum(FILE_SYSCALLS),
   file: z
     .string()
-    .regex(/^\/[\w./*@+-]{1,500}$/, 'must be an absolute path that contains only letters, digits and ._@+-*')
+    .regex(
+      /^\/[\w./*@+-]{1,500}$/,
+      'must start with / and contain only letters, digits and /._@+-*, as in /data/*.log',
+    )
     .describe(
       'The fault affects calls on the file with this path inside the node. A `*` matches any part of a name.',
     ),
@@ -33,10 +36,12 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   name: 'syscall',
   label: 'system call',
   fields,
+  // The cluster must be able to intercept system calls.
   needs: 'syscalls',
+  // The affected nodes count as stopped during the fault.
   effect: 'stopped',
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run. Variants
-  // with a lower `rank` are tried first, and the ranks are shared with the other kinds of fault.
+  // A sweep repeats a recorded run many times, each time with one fault at one point. It tries these variants at each
+  // recorded system call. Among all kinds of fault, the variants with a lower `rank` are tried first.
   sweepVariants: {
     'kill-in': { rank: 7, point: 'syscall', description: 'the service is killed during the system call' },
     EIO: {
@@ -66,6 +71,7 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
     const interceptedNodes = new Set<string>();
     return createProcessFault(spec.nodes, cluster, {
       kind: 'syscall',
+      // The node's name is appended to this text.
       descriptionPrefix: `strace: ${spec.how} at ${spec.call} on ${spec.file} of`,
       inject: async (node, time) => {
         const beganAt = time.getEpochMs();

@@ -1,7 +1,9 @@
 /**
- * Compares a run in an evidence pack with the scenario of the same name that ships with the verifier's own target (its
- * definition of the system under test). The command `verify` uses this comparison to ensure that nobody can run a
- * weaker scenario under a well-known name and present it as a pass.
+ * Ensures that nobody can run a weaker scenario under a well-known name and present it as a pass.
+ *
+ * The command `verify` checks an evidence pack, which is an archive of runs. The verifier has its own copy of the
+ * target (the definition of the system under test), and that copy ships with scenarios. This file compares each run
+ * with the shipped scenario of the same name.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { listRunScenarios } from '../core/run/results.ts';
@@ -48,8 +50,8 @@ export function findShippedScenario(
     return combineAsChapters(results.scenario, shippedScenarios);
   }
 
-  // A run without chapters may still belong to a shared cluster, if that cluster failed before its first chapter. The
-  // run then has the cluster's name, and stands for all scenarios that the gate assigns to that cluster.
+  // If a shared cluster fails before its first chapter, the run has no chapters and is named after the cluster. Such a
+  // run stands for all scenarios that the gate assigns to that cluster.
   const clusterEntries = gate.filter((entry) => entry.cluster === results.scenario);
   const clusterScenarios = clusterEntries.map((entry) => entry.scenario);
   if (clusterScenarios.length > 0) return combineAsChapters(results.scenario, clusterScenarios);

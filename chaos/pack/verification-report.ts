@@ -143,8 +143,8 @@ function formatScenarioName(name: string, results: RunResults, target: Target | 
 }
 
 /**
- * Returns a remark if the pack's author has defined the scenario or its claims. Returns an empty string for a "shipped"
- * scenario, which is one that the verifier's target defines itself.
+ * Returns a remark if the pack's author has defined the scenario or its claims. Returns an empty string if the scenario
+ * ships with the verifier's own target.
  */
 function describeScenarioOrigin(
   results: RunResults,

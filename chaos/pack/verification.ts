@@ -1,15 +1,12 @@
 /**
- * Verifies an evidence pack for the command `verify`. An evidence pack is a signed archive of the results of one run,
- * or of a gate (a set of scenarios that must all pass, each with its own run).
+ * Verifies an evidence pack for the command `verify`. An evidence pack is a signed archive with the results of one test
+ * run, or of a gate (a set of scenarios that must all pass). Its manifest describes the content and states the verdict.
  *
- * The signature is checked first. The pack is then unpacked into a temporary directory, every run in it is evaluated
- * again, and the pack is refused if its files contradict each other.
+ * The signature is checked first. Then every run in the pack is evaluated again, and the pack is refused if its files
+ * contradict each other.
  *
- * A run's verdict is `pass`, `fail` or `inconclusive`. The pack's manifest describes the pack, and repeats the verdict.
- *
- * In this file, `target` is the verifier's own definition of the system under test, or null if the verifier has none. A
- * target has a "fixed gate" if the list of its gate's scenarios is part of its code. A pack of such a target is also
- * compared with that list.
+ * `target` is the verifier's own definition of the system under test, or null if it has none. If the target's code
+ * lists the scenarios of its gate, the gate is called *fixed*. The pack is then also compared with that list.
  */
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -30,7 +27,7 @@ import type { Manifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './pack-reader.ts';
 import type { OpenedPack } from './pack-reader.ts';
 
-/** Ends the refusal of a pack whose signature is valid, but whose files contradict each other. */
+/** The last sentence of the error message for a pack whose files contradict each other. */
 const INCONSISTENT_PACK_ADVICE =
   'The pack contradicts itself, so do not rely on it; request a new pack from its author';
 
@@ -80,7 +77,8 @@ export async function verifyPack(
     mkdirSync(directory);
     const { manifest, signer } = openPack(packPath, trustedFingerprint, directory);
 
-    // File formats and checkers change between versions of the lab, so even an honest pack can be refused from here on.
+    // File formats and checkers change between versions of the lab, so an honest pack can fail the checks below. These
+    // refusals therefore suggest trying the version that made the pack.
     const createRefusalWithVersionHint = (reason: string): PackRefusedError => {
       const reasonWithRelativePaths = reason.replaceAll(`${directory}/`, '');
       return new PackRefusedError(
@@ -184,8 +182,7 @@ async function evaluateGate(
   checkGateVerdict(gate, manifest);
 
   const scope = gate.scope ?? 'unrecorded';
-  // Without a fixed gate, completeness cannot be checked. Only the author's target file defines which scenarios make up
-  // such a gate, and that file may even list a scenario several times.
+  // Only a fixed gate has a trusted list of scenarios. For any other gate, completeness cannot be checked.
   if (!belongsToFixedGate(gate, target)) return { runs, missing: [], isWholeGate: false, scope };
 
   // An inconclusive run that was repeated does not count, because its repetition counts instead.
@@ -195,7 +192,7 @@ async function evaluateGate(
   const packedScenarios = countedRuns.flatMap(listRunScenarios).map(({ name }) => name);
   const requiredScenarios = listGateEntries(target, gate.backend).map(({ scenario }) => scenario.name);
   const missingScenarios = requiredScenarios.filter((name) => !packedScenarios.includes(name));
-  // The pack's author could declare any scope, so the pack must also really contain all required scenarios.
+  // The declared scope alone is not trusted: the pack must really contain all required scenarios.
   const isWholeGate = missingScenarios.length === 0 && scope !== 'quick';
   return { runs, missing: missingScenarios, isWholeGate, scope };
 }
@@ -306,7 +303,7 @@ function isRunAllowedInGate(
       findShippedScenario(results, target) !== undefined
     );
 
-  // In any other gate, a scenario may have its own seed, and it passes if exactly the expected checkers have failed.
+  // Other gates may expect certain checkers to fail. The recorded verdict must then follow from that expectation.
   if (knownFailures === undefined) return true;
 
   const checkersExpectedToFail = knownFailures.breaks;

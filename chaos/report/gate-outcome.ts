@@ -1,11 +1,13 @@
 /**
  * Formats the text that the terminal shows at the end of a gate (a set of scenarios that must all pass). If the gate
- * has not passed, the text begins with what went wrong and with the path of the HTML report. The detailed tables appear
- * only in that report, unless the user passes `--verbose`.
+ * has not passed, the text begins with what went wrong and with the path of the HTML report. The detailed tables are
+ * printed only with `--verbose`.
  *
- * An "attempt" is one run within the gate. A run may consist of "chapters", which are scenarios that share one cluster.
- * A "replay" is an attempt that runs a failed chapter again, alone on a new cluster. `toSafeLine` removes control
- * characters from text that comes from a run.
+ * Terms:
+ *
+ * - An attempt is one run within the gate.
+ * - A run may consist of chapters, which are scenarios that share one cluster.
+ * - A replay is an attempt that runs a failed chapter again, alone on a new cluster.
  */
 import path from 'node:path';
 import { listFailedChapters } from '../core/run/results.ts';

@@ -1,17 +1,16 @@
 /**
- * Summarises the results of a gate (a set of scenarios that must all pass) as tables and one-line totals that are
- * independent of the output format. The HTML report, the Markdown summary of a CI job and the output of `--verbose` all
- * show these same tables.
+ * Summarises the results of a gate (a set of scenarios that must all pass) as tables and one-line totals. The HTML
+ * report, the Markdown summary of a CI job and the output of `--verbose` all show these same tables.
  *
  * This file uses the following terms:
  *
- * - An attempt is one run within the gate. An inconclusive attempt is repeated once, and then only the repetition
- *   counts.
- * - A chapter is one of several scenarios that share a cluster, and therefore share a run.
+ * - An attempt is one run within the gate. An inconclusive attempt is run a second time. The first attempt is then
+ *   marked `isRepeated`, and does not count.
+ * - A run may execute several scenarios on one cluster. Each of those scenarios is a chapter of the run.
  * - A checker evaluates one claim, such as "no acknowledged write is lost". Its result for one run is a check.
  * - A promise is a documented guarantee of the system under test, which one or more checkers cover.
- * - The result matrix is the main table. It has a row for each attempt, and a column for each property.
  * - A property is a promise or a single checker. Its ID is the ID of the promise or the name of the checker.
+ * - The result matrix is the main table. It has a row for each attempt, and a column for each property.
  */
 import { computeQuantile } from '../core/util/quantile.ts';
 import { isRecoveryMeasurement, getSeriesName } from '../core/history/measurement-names.ts';
@@ -117,31 +116,34 @@ export function formatGateVerdict(gate: CompletedGate): string {
 }
 
 /**
- * Returns a sentence that states how many scenarios have passed. If a run with chapters has not passed, its scenarios
- * have no verdicts of their own. The sentence then counts the scenarios that ran, and the results of the checks.
+ * Returns a sentence that states how many scenarios have passed.
+ *
+ * The chapters of a run share one verdict. If such a run has not passed, the number of passed scenarios is unknown. The
+ * sentence then states how many scenarios ran, and how many checks passed.
  */
 export function describeGateTotals(gate: CompletedGate): string {
   const { attempts, plannedCount } = gate;
   const { nodes: nodeCount, backend, seed, tookMs } = gate.results;
-  // A replay runs a failed chapter again, alone on a new cluster. Including it would count that scenario twice.
-  const countedAttempts = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
-  const scenarioVerdicts = countedAttempts.flatMap(listScenarioVerdicts);
+  // Unlike the tables, the totals leave out replays. A replay runs a failed chapter again, alone on a new cluster, so
+  // including it would count that scenario twice.
+  const attemptsWithoutReplays = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
+  const scenarioVerdicts = attemptsWithoutReplays.flatMap(listScenarioVerdicts);
 
   const clusterText = `${nodeCount} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
-  // Both sentences below end with this text, followed by the unit "s".
-  const setupAndSeconds = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
+  // For example "5 simulated nodes, seed 7, in 42 s".
+  const setupAndDuration = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)} s`;
 
-  const hasSharedVerdict = countedAttempts.some(
+  const hasSharedVerdict = attemptsWithoutReplays.some(
     ({ verdict, results }) => verdict !== 'pass' && results.chapters !== undefined,
   );
   if (hasSharedVerdict) {
     const startedCount = scenarioVerdicts.filter((verdict) => verdict !== 'unsupported').length;
-    const checkCounts = describeChecks(countedAttempts);
-    return `${startedCount} of ${plannedCount} scenarios ran on ${setupAndSeconds} s; checks: ${checkCounts}`;
+    const checkCounts = describeChecks(attemptsWithoutReplays);
+    return `${startedCount} of ${plannedCount} scenarios ran on ${setupAndDuration}; checks: ${checkCounts}`;
   }
 
   const passedCount = scenarioVerdicts.filter((verdict) => verdict === 'pass').length;
-  return `${passedCount} of ${plannedCount} scenarios passed on ${setupAndSeconds} s`;
+  return `${passedCount} of ${plannedCount} scenarios passed on ${setupAndDuration}`;
 }
 
 /**
@@ -291,8 +293,7 @@ function getCheckStatus(check: RunResults['checks'][number], attempt: GateAttemp
     return isKnownToFail ? 'known' : 'fail';
   }
 
-  // A passing check is meaningless unless the run has proven that its faults took effect. `unproven` holds the reason
-  // if it has not.
+  // A passing check is meaningless unless the run has proven that its faults took effect.
   const areFaultsProven = attempt.results.unproven === null;
   return areFaultsProven ? check.verdict : 'unknown';
 }

@@ -214,10 +214,8 @@ function renderTotalAttributes(suites: readonly Pick<TestSuite, 'cases' | 'durat
 }
 
 /**
- * Matches the non-characters U+FFFE and U+FFFF, and all control characters except tab, line feed and carriage return.
- * XML 1.0 does not allow them, not even as escapes.
- *
- * `\P{Cc}` means "not a control character", so the negated class matches the control characters that it does not list.
+ * Matches the characters that XML 1.0 forbids: U+FFFE, U+FFFF, and the control characters other than tab, line feed and
+ * carriage return. The class `[^\P{Cc}\t\n\r]` means "a control character, but not one of these three".
  */
 const FORBIDDEN_XML_CHARACTERS = /[^\P{Cc}\t\n\r]|[\ufffe\uffff]/gu;
 

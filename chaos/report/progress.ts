@@ -142,8 +142,9 @@ export class GateProgressReporter implements GateObserver {
       const chapterEntry = run?.parts.find(({ scenario }) => scenario.name === op.value.name);
       if (chapterEntry !== undefined) this.#startScenario(chapterEntry, op.time, op.value.skipped);
     } else if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
-      // In a run without chapters, the scenario begins once the cluster is steady, which means healthy and serving its
-      // clients. The single part of such a run has the same scenario as the run. With chapters, `find` finds nothing.
+      // A run without chapters begins its only scenario once the cluster is steady (healthy and serving its clients).
+      // In a run with chapters, `run.scenario` is a combination of all chapters. It equals none of them, so the search
+      // below finds nothing.
       const soleEntry = run?.parts.find(({ scenario }) => scenario === run.scenario);
       if (soleEntry !== undefined) this.#startScenario(soleEntry, op.time);
     } else if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') {
@@ -194,6 +195,7 @@ export class GateProgressReporter implements GateObserver {
   }
 
   #startScenario(entry: GateEntry, startedAt: number, skipReason?: string): void {
+    // A run with chapters has a combined scenario of its own, which differs from that of each chapter.
     const isChapter = entry.scenario !== this.#currentRun?.scenario;
     this.#currentScenario = { entry, isChapter, startedAt, skipReason, hasUnprovenFault: false };
     this.#scenarioNumber = this.#gateEntries.indexOf(entry) + 1;

@@ -28,8 +28,8 @@ type Phase = 'start' | GateEntry | 'end';
 const TYPICAL_DURATIONS_MS = { start: 12_000, end: 10_000, round: 4_000 };
 
 /**
- * The estimator starts as if it had already measured this much time, at exactly the guessed speed. This keeps a single
- * short scenario from dominating the estimate of the machine's speed.
+ * The sums of guessed and of real durations both start at this value. Their ratio therefore starts at 1, and a single
+ * short scenario cannot change it much.
  */
 const INITIAL_WEIGHT_MS = 10_000;
 
@@ -93,7 +93,7 @@ export class RemainingTimeEstimator {
     // Multiplying a guessed duration by this factor gives the expected real duration on this machine.
     const slowdownFactor = this.#finishedActualMs / this.#finishedGuessMs;
 
-    // A phase that takes longer than expected counts as complete, but it does not use up the time of later phases.
+    // The progress within the current phase is capped at its guess, so that an overrun does not shorten later phases.
     const elapsedInPhaseMs = this.#getTimeMs() - this.#phaseStartedAt;
     const completedGuessMs = Math.min(elapsedInPhaseMs / slowdownFactor, this.#guessDurationMs(currentPhase));
 

@@ -1,6 +1,6 @@
 /**
- * Prints the results of a run as plain text, for a terminal or a CI log. This file also provides the helpers with which
- * the lab's commands format tables and make untrusted text safe to print.
+ * Prints the results of a run as plain text, for a terminal or a CI log. This file also provides helpers that format
+ * tables and make untrusted text safe to print. "The lab" is this fault injection tool.
  */
 import { formatDiagnosis } from '../core/run/diagnosis.ts';
 import { addToJson } from '../core/util/json-output.ts';
@@ -15,10 +15,10 @@ export function printRunResults(run: Run): number {
 }
 
 /**
- * Prints the outcome of shrinking, which removes steps from a failing schedule for as long as the schedule still fails.
+ * Prints the outcome of shrinking. Shrinking looks for a shorter sequence of faults that still causes a failure.
  *
- * @param runsWithLabErrors The runs in which the lab itself has failed. It is unknown whether their steps would have
- *   passed, so any such run makes the whole command end with an error.
+ * @param runsWithLabErrors The runs in which the lab itself has failed. Their outcome is unknown, so any such run makes
+ *   the command end with an error.
  * @returns The exit code of the command.
  */
 export function printShrinkOutcome(hasSmallerSchedule: boolean, runsWithLabErrors: readonly Run[]): number {

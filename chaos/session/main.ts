@@ -21,10 +21,7 @@ const CLEAN_UP_TIMEOUT_MS = 120_000;
 /** The result of calling a test's function after the test's process has ended. `info` means "outcome unknown". */
 const TEST_ENDED_RESULT: InvocationResult = { outcome: 'info', error: "the test's process has ended" };
 
-/**
- * Outlives the sessions, so that consecutive runs can reuse one started compose project. A session handles one run of a
- * test.
- */
+/** Lets consecutive sessions reuse one running cluster. A session handles one run of a test. */
 const sharedCluster = new SharedCluster();
 let session = createSession();
 let lastInvocationId = 0;

@@ -58,13 +58,13 @@ type ScheduleSettings = Pick<RunOptions, 'target' | 'nodes' | 'seed' | 'rounds' 
 const MAX_SEED = 0xffff_ffff;
 const STATUS_POLL_INTERVAL_MS = 50;
 /**
- * How long the clients work undisturbed before a fault if several tests share one running Docker Compose project. This
- * delay is shorter than the usual delay, which saves time in each test.
+ * Several tests can share one running Docker Compose project. They then wait this long before each fault, which is
+ * shorter than the default delay and saves time.
  */
 const SHARED_PROJECT_FAULT_DELAY_MS = 1_000;
 /**
- * A test may give a fault as a bare spec, in the format of a run's schedule.json. A spec has no timing fields, so such
- * a fault gets this delay and this duration.
+ * A test may copy a fault's description (its spec) from the schedule.json of an earlier run. A spec has no timing
+ * fields, so such a fault gets this delay and this duration.
  */
 const FAULT_SPEC_DELAY_MS = 2_000;
 const FAULT_SPEC_DURATION_MS = 5_000;
@@ -117,6 +117,7 @@ export class Session implements Commands {
     return { nodes: nodeNames, seed };
   }
 
+  /** Runs a sweep, which tries many faults one by one, each on a newly started system. */
   sweep(request: LabRequest, options: SweepOptions): Promise<SweepResult> {
     if ('containers' in request.subject)
       throw new TypeError(
@@ -145,7 +146,7 @@ export class Session implements Commands {
     const hasInjectionFailed = fault.begunAt === null;
     if (hasInjectionFailed) await this.heal(id);
 
-    // A partition may list the nodes that it cuts off from all others. Only those nodes then count as affected.
+    // If a partition isolates some nodes from all others, only the isolated nodes count as affected.
     const isolatedNodes = spec.isolated;
     return { id, nodes: isolatedNodes ?? getNamedNodes(spec) };
   }
@@ -240,8 +241,7 @@ export class Session implements Commands {
 
   /** Ends the run, and removes the shared compose project if there is one. */
   async close(): Promise<void> {
-    // The project must be removed even if `end` fails. An error of `end` is therefore ignored here, and reaches the
-    // caller when `endPromise` is returned below.
+    // The project must be removed even if `end` fails. The last line passes an error of `end` on to the caller.
     const endPromise = this.end();
     await endPromise.catch(() => undefined);
 
@@ -364,7 +364,7 @@ export class Session implements Commands {
    * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
    */
   #createSubject(request: LabRequest, stableMs?: number): ReturnType<typeof createSubject> {
-    // The outline describes the test's definitions. Their functions stay in the test's process, and are invoked there.
+    // The outline lists the test's workloads, checks and faults. Their functions run in the test's own process.
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
     const createInvoker = (cluster: Cluster): FunctionInvoker => {
       this.#cluster = cluster;

@@ -72,49 +72,52 @@ export async function createSubject(
   options: StartOptions,
   stableMs?: number,
 ): Promise<Subject> {
-  // The request's `subject` is the source of the target. `use` holds either a plug-in or fields of a target file.
-  const { subject, use, scale = {}, backend = 'containers', isShared = false } = request;
+  // `request.subject` is not a `Subject` yet. It names a target file, compose files or running containers. `use` holds
+  // either a plug-in or fields of a target file.
+  const { subject: targetSource, use, scale = {}, backend = 'containers', isShared = false } = request;
 
   // A test selects a plug-in either with `use`, or by giving `Lab.target` a module instead of a YAML file.
   const usesPlugin = 'plugin' in (use ?? {});
-  const hasTargetModule = 'target' in subject && isTargetModule(subject.target);
+  const hasTargetModule = 'target' in targetSource && isTargetModule(targetSource.target);
   if (isShared && (usesPlugin || hasTargetModule))
     throw new TypeError(
       'a target that is a plug-in or a module cannot be shared between tests; remove shared()',
     );
 
   if (use !== undefined && 'plugin' in use) {
-    const compose = 'compose' in subject ? subject.compose : [];
+    const compose = 'compose' in targetSource ? targetSource.compose : [];
     const plugin = (await import(use.plugin)) as PluginModule;
     const pluginSubject = plugin.createSubject({ compose, scale });
     requireBackend(pluginSubject.target, backend);
     return addTestFunctions(pluginSubject, testFunctions);
   }
 
-  if ('target' in subject && use !== undefined)
+  if ('target' in targetSource && use !== undefined)
     throw new TypeError(
       'use() cannot be applied to a target file; edit the file, or use claims(), variables() or scale()',
     );
 
   if (hasTargetModule) {
-    const target = await importTarget(subject.target);
+    const target = await importTarget(targetSource.target);
     requireBackend(target, backend);
-    // Such a target has only one kind of node, so the name of the scaled service does not matter.
+    // A target module has only one kind of node, so the name of the scaled service does not matter.
     const nodeCount = Object.values(scale)[0] ?? null;
     return addTestFunctions({ target, nodes: nodeCount }, testFunctions);
   }
 
   if (backend !== 'containers')
     throw new TypeError('a compose project runs only on containers; remove the call of on()');
-  if ('containers' in subject && Object.keys(scale).length > 0)
+  if ('containers' in targetSource && Object.keys(scale).length > 0)
     throw new TypeError(
       'the lab cannot scale containers that it has not started; remove scale(), or use Lab.compose()',
     );
 
   const description =
-    'target' in subject
-      ? await readTargetDescription(subject.target, /* source: read the file */ undefined, [testFunctions])
-      : await createDescription(subject, use ?? {}, testFunctions, options);
+    'target' in targetSource
+      ? await readTargetDescription(targetSource.target, /* source: read the file */ undefined, [
+          testFunctions,
+        ])
+      : await createDescription(targetSource, use ?? {}, testFunctions, options);
   if (isShared && description.adapter !== null)
     throw new TypeError(
       "an adapter's checks need a project that starts without data, so the project cannot be shared; remove " +
@@ -162,7 +165,7 @@ function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunction
   const target: Target = {
     ...pluginTarget,
     ...addUserExtensions(pluginTarget, [testFunctions]),
-    // The plug-in's own parser does not know the added checks and faults.
+    // The plug-in's own parser of scenario files is replaced, because it does not know the added checks and faults.
     parse: (source, { file }) => {
       const scenarioFile = readScenarioFile(file, target, nodes, source);
       return toScenario(scenarioFile, mergeStatedClaims([collectDefaultClaims(target), scenarioFile]));
@@ -179,7 +182,7 @@ function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunction
  * @param testFields The target fields that the test gave to `use`. They override the defaults and the inferred fields.
  */
 async function createDescription(
-  subject: Exclude<LabRequest['subject'], { readonly target: string }>,
+  targetSource: Exclude<LabRequest['subject'], { readonly target: string }>,
   testFields: TargetFields,
   testFunctions: UserFunctions,
   options: StartOptions,
@@ -199,8 +202,8 @@ async function createDescription(
   const adapterDefaults = { steady: undefined, claims: { 'no-lost-writes': true, convergence: true } };
   const explicitFields = hasAdapter ? { ...adapterDefaults, ...testFields } : testFields;
 
-  if ('compose' in subject) {
-    const sources = findComposeSources({ ...testFields, compose: subject.compose });
+  if ('compose' in targetSource) {
+    const sources = findComposeSources({ ...testFields, compose: targetSource.compose });
     const mainComposeFile = sources.compose[0] ?? '';
     warnIfOverrideFileIsIgnored(mainComposeFile, sources.compose);
 
@@ -220,7 +223,7 @@ async function createDescription(
     return parseDescription(projectName, fields, testFunctions);
   }
 
-  const { containers } = subject;
+  const { containers } = targetSource;
   const serviceEntries = await inspectServices(containers, testFields);
   const unknownService = Object.keys(testFields.services ?? {}).find(
     (name) => !Object.hasOwn(containers, name),

@@ -136,8 +136,8 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
       budgetMs,
       getElapsedMs,
       runTrials: (trials, seed) => {
-        // When the time is up, a run of several trials stops before its next trial. A run that reproduces a failure
-        // must complete, however. Such a run either starts after the time is up, or repeats a single trial.
+        // A run that tests several trials may stop when the time is up. A run that reproduces a failure must complete.
+        // The latter is recognised because it repeats a single trial, or because it starts after the time is up.
         const mayStopEarly = hasTimeLeft() && new Set(trials).size > 1;
         const shouldContinue = (): boolean => !mayStopEarly || hasTimeLeft();
         return runner.runTrials(toSteps(trials), commonFields, seed, shouldContinue);

@@ -65,7 +65,7 @@ const SECRET_KEYWORD_PATTERN = /^(auth|pass|secret|token|login)/i;
 const HASH_PREFIX_LENGTH = 6;
 /** Only this many requests at the start of a connection can belong to its handshake. */
 const MAX_HANDSHAKE_REQUESTS = 8;
-/** Under TLS, every message size is a type of its own, so only the most frequent types of a link are kept. */
+/** Only the most frequent message types between two services are kept. TLS causes many types, one for each size. */
 const MAX_MESSAGE_TYPES_PER_LINK = 24;
 /** Ids and counters vary the size of encrypted messages. A size that occurred less often is unlikely to recur. */
 const MIN_SIZE_OCCURRENCES = 3;
@@ -173,12 +173,12 @@ function listMessageTypes(requests: readonly RecordedRequest[]): readonly Messag
     const [sample] = typeRequests;
     if (sample === undefined) continue;
 
-    // A type is a handshake if it occurs only early in a connection. But if all connections are short, that is true of
-    // every type. The type must then also have occurred only after the lab closed the connections.
+    // A type is a handshake if it occurs only early in a connection. If all connections are short, that proves nothing.
+    // The type must then also have appeared only after the lab forced a reconnect.
     const occursOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
     const isHandshake =
       typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
-    // Any other type that occurred only after the lab closed the connections is not part of the normal traffic.
+    // A type that appeared only after the forced reconnect, but is no handshake, is not normal traffic.
     if (occursOnlyAfterReconnect && !isHandshake) continue;
 
     const words = extractWords(sample, tokenCounts);

@@ -206,13 +206,15 @@ function formatHeadline({ checker, steps }: SweepFinding, variants: SweepVariant
 }
 
 /**
- * Formats how often a finding reproduces (`repeated`), and how often the most similar fault fails (`contrast`). In
- * both, `of` is the number of runs. `says` describes the similar fault.
+ * Formats how often a finding reproduces (`repeated`). For comparison, it adds how often runs fail with the most
+ * similar other fault (`contrast`).
  */
 function formatReproductionRate({ repeated, contrast }: SweepFinding): string {
+  // `of` is the total number of runs.
   const rate = `Reproduced in ${repeated.failed} of ${repeated.of} runs.`;
   if (contrast === null) return rate;
 
+  // `says` is the description of the other fault.
   return `${rate} When ${contrast.says} instead, ${contrast.failed} of ${contrast.of} runs fail.`;
 }
 

@@ -1,10 +1,11 @@
 /**
- * The search loop of a sweep (see ./command.ts), which looks for bugs in a project (the system under test). A trial
- * injects one fault at one fault point, such as one type of message. The loop runs each trial once. To save time, a
- * batch of trials shares one run of the lab, and the final checks of that run count for all of its trials.
+ * The search loop of a sweep, which looks for bugs in a project (the system under test). A trial injects one fault at
+ * one fault point, such as one type of message. The loop runs each trial once. To save time, a batch of trials shares
+ * one run. At the end of the run, checkers test the project's claims, and their result counts for the whole batch.
  *
  * If a checker fails, the trial during which the first violation happened is the suspect. The loop tries to reproduce
- * the failure on a freshly started project, records a finding, and runs the trials after the suspect again.
+ * the failure on a freshly started project, records a finding, and runs the trials after the suspect again. Failures
+ * have the same "cause" if their faults hit the same service and their symptoms are equal.
  *
  * The stored outcome `held` means that a trial passed, and `broke` means that it failed.
  */
@@ -46,7 +47,7 @@ type TrialFailure = Failure<Trial, TrialRunResult>;
 const TrialOutcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
 export type TrialOutcome = z.infer<typeof TrialOutcome>;
 
-/** How many runs `failed`, out `of` how many. */
+/** For example, `{ failed: 3, of: 5 }` means that three of five runs failed. */
 const FailureCount = z.strictObject({ failed: z.int(), of: z.int() });
 
 const SweepFinding = z.strictObject({
@@ -57,7 +58,7 @@ const SweepFinding = z.strictObject({
   /** How often the failure occurred again when the steps were repeated. */
   repeated: FailureCount,
   /**
-   * The result of the control runs, which repeat the steps with the most similar other fault. `says` describes that
+   * The result of the control runs, which repeat the steps with a slightly different fault. `says` describes that
    * fault. The field is null if there is no such fault, or if a control run did not pass.
    */
   contrast: FailureCount.extend({ says: z.string() }).nullable(),
@@ -126,7 +127,10 @@ const INITIAL_BATCH_SIZE = MAX_BATCH_SIZE / 2;
 const MAX_REPETITIONS = 12;
 /** A sequence of repetitions is never shortened below this length, because an early failure may have been chance. */
 const MIN_REPETITIONS = 3;
-/** If a finding reproduces unreliably, this many further trials with its cause are examined to find a better one. */
+/**
+ * If a finding reproduces unreliably, this many more failures with the same cause are examined, in case one of them
+ * reproduces better.
+ */
 const MAX_REEXAMINATIONS = 2;
 /** The sweep gives up after this many runs without a usable result. */
 const MAX_RUN_ERRORS = 3;
@@ -263,7 +267,7 @@ export class Sweep {
       steps: executedTrials,
       seed,
       attempt: result,
-      // The failure has not recurred so far. Only a reproduced failure gets a measured count.
+      // This is a placeholder. A reproduced failure gets a measured count instead.
       repeated: { failed: 0, of: 1 },
     };
     const reproduced = await this.#reproduce(original, suspect);
@@ -312,7 +316,7 @@ export class Sweep {
       return null;
     }
 
-    // The new finding overwrites the earlier one, but inherits its seed and lists its suspect as a similar trial.
+    // The new finding overwrites the earlier one, but keeps its seed. The earlier suspect is added to `alike`.
     const earlierSuspect = earlierFinding.steps.at(-1) as Trial;
     const similarTrialKeys = [...earlierFinding.alike, getTrialKey(earlierSuspect)];
     Object.assign(earlierFinding, finding, { seed: earlierFinding.seed, alike: similarTrialKeys });
@@ -452,7 +456,6 @@ function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number)
   };
 }
 
-/** Two failures count as having the same cause if their faults hit the same service and their symptoms are equal. */
 function formatCause(suspect: Trial, result: TrialRunResult): string {
   return `${suspect.point.victim} ${result.symptom}`;
 }

@@ -1,7 +1,9 @@
 /**
- * Executes the runs of a sweep (see ./command.ts) on a real compose project: first the fault-free recording, and then
- * batches of trials. A trial injects one fault at one fault point, such as one type of message. The runs reuse one
- * started project, which is restarted only after a failure.
+ * Executes the runs of a sweep (see ./command.ts) on a Docker Compose project. It first records the project without
+ * faults to find its fault points. A fault point is a place where a fault can strike, such as one type of message. It
+ * then runs batches of trials, each of which injects one fault at one fault point.
+ *
+ * The runs share one started project, which is restarted after a failure.
  */
 import path from 'node:path';
 import { CallTracker } from '../core/history/call.ts';
@@ -37,9 +39,18 @@ import type { TrialRunResult, SweepState } from './sweep.ts';
 
 export type TrialRunnerOptions = Pick<RunOptions, 'nodes' | 'resultsDirectory' | 'signal' | 'reportProgress'>;
 
-/** The nemesis is the part of the lab that injects and heals faults. Its field `lab` is the context of the run. */
+/**
+ * The type of the nemesis, taken from the first parameter of `runScheduledSteps`. The nemesis is the part of the lab
+ * that injects and heals faults.
+ */
 type RunNemesis = Parameters<typeof runScheduledSteps>[0];
-/** `held` (the trial passed), `not reached` (its fault had no effect, or the run was inconclusive) or `unsupported`. */
+/**
+ * The outcome of one trial:
+ *
+ * - `held`: The trial passed.
+ * - `not reached`: The fault had no effect, or the run was inconclusive.
+ * - `unsupported`: The lab cannot inject this fault.
+ */
 type StepOutcome = TrialRunResult['outcomes'][number];
 
 /** The progress of the trials of one run. The arrays have one entry for each step that has begun or ended. */
@@ -83,7 +94,7 @@ export class TrialRunner {
   readonly #options: TrialRunnerOptions & { readonly categories: CheckerCategories };
   /** Keeps the project running after a run with one of these verdicts. */
   readonly #sharedCluster = new SharedCluster(['pass', 'inconclusive']);
-  /** The number of runs that needed an empty project. It gives each of them a sharing key of its own. */
+  /** The number of runs so far that needed a freshly started project. */
   #unsharedRunCount = 0;
 
   constructor(target: Target, options: TrialRunnerOptions & { readonly categories: CheckerCategories }) {
@@ -112,7 +123,7 @@ export class TrialRunner {
   ): Promise<Pick<SweepState, 'points' | 'slowestMs' | 'notes'>> {
     const layout = this.#target.createLayout(this.#options.nodes);
     const requests: RecordedRequest[] = [];
-    const fileCallPoints: FaultPoint[] = [];
+    const syscallPoints: FaultPoint[] = [];
     const notes: string[] = [];
     let callSummary: CallSummary = { slowestCallMs: 0, hasOnlyCustomCalls: false };
 
@@ -121,12 +132,12 @@ export class TrialRunner {
       callSummary = await recordRequests(context, requests, { closesConnections: false });
 
       const traceDurationMs = MIN_RECORDING_MS + callSummary.slowestCallMs;
-      // Each service has one such fault point, and its `victim` is the name of the service's first node.
+      // This picks the first node of each service.
       const nodeNames = listServicePoints(layout).map((point) => point.victim);
       const pointsByNode = await Promise.all(
         nodeNames.map((nodeName) => recordSyscallPoints(context, nodeName, traceDurationMs, notes)),
       );
-      fileCallPoints.push(...pointsByNode.flat());
+      syscallPoints.push(...pointsByNode.flat());
     });
 
     // A run that is inconclusive but has passed all checks is good enough here.
@@ -136,10 +147,10 @@ export class TrialRunner {
       throw new NotSteadyError([headline, ...reasons.slice(0, MAX_REPORTED_REASONS)].join('\n'));
     }
 
-    // A user's workload might be using some other copy of the project. The lab's built-in clients always use this copy,
-    // but they may bypass the recording proxies, so an empty recording is no sign of a mistake for them.
+    // Check that a user's workload really uses this project, and not another running copy. The check is skipped for the
+    // lab's built-in clients, because their requests may bypass the recording proxies.
     if (callSummary.hasOnlyCustomCalls) {
-      if (requests.length === 0 && fileCallPoints.length === 0)
+      if (requests.length === 0 && syscallPoints.length === 0)
         throw new NotSteadyError(
           'The workload caused no network traffic and no file write in the project, so faults would prove nothing. ' +
             'Check that the workload sends its requests to the address that the lab gives it.',
@@ -162,7 +173,7 @@ export class TrialRunner {
     if (omittedCount > 0)
       notes.push(`The sweep skips ${omittedCount} types of message that occurred only rarely.`);
     return {
-      points: [...points, ...listServicePoints(layout), ...fileCallPoints],
+      points: [...points, ...listServicePoints(layout), ...syscallPoints],
       slowestMs: callSummary.slowestCallMs,
       notes,
     };
@@ -274,8 +285,9 @@ export class TrialRunner {
     const scheduleSettings = { target, scenario, nodes, seed, rounds: 1, durationMs: null };
     const schedule = createRunSchedule(scheduleSettings);
 
-    // Runs with equal sharing keys reuse the project. The lab's built-in clients write the same keys in every run, so
-    // the checkers of their data need an empty project, and each such run gets a sharing key of its own.
+    // A run reuses the project if it has the same `sharingKey` as the previous run. The data checkers need an empty
+    // project, because the lab's built-in clients write the same data in every run. A run with such a checker therefore
+    // gets a unique `sharingKey`.
     const needsEmptyProject = DATA_CHECKERS.some((checker) => checker.name in scenario.claims);
     if (needsEmptyProject) this.#unsharedRunCount += 1;
     const sharingKey = needsEmptyProject ? String(this.#unsharedRunCount) : '';
@@ -300,8 +312,10 @@ export class TrialRunner {
 }
 
 /**
- * Returns whether the run passed, or was inconclusive only because a fault had no effect. That is the case if a fault
- * could not be verified, or if the checker `graceful-stop` saw no call that was open when a service was stopped.
+ * Returns whether the run passed, or was inconclusive for one of two harmless reasons:
+ *
+ * - The lab could not verify that a fault had an effect.
+ * - The checker `graceful-stop` had nothing to check, because no call was open when a service was stopped.
  */
 function hasPassedAllChecks({ checks, aborts, verdict }: RunResults): boolean {
   const hasUndecidedCheck = checks.some(
@@ -317,19 +331,21 @@ function hasRunAllChecks(results: RunResults, failedCheckers: readonly string[])
   // The checker `limits` fails if the run has ended early, for example because the project did not recover.
   const hasEndedEarly = failedCheckers.includes('limits');
   const needsFinalState = results.checks.some(({ checker, claim }) => {
-    // Only a user's check has its name as its claim.
+    // A user-defined check is recognised by its `claim` text, which only repeats the checker's name.
     const isUserCheck = checker === claim;
     return FINAL_STATE_CHECKERS.has(checker) || isUserCheck;
   });
-  return !hasEndedEarly || !needsFinalState;
+  const hasMissedFinalState = hasEndedEarly && needsFinalState;
+  return !hasMissedFinalState;
 }
 
 /** Returns the index of the trial during which the first violation happened. The default is the last trial. */
 function findSuspectIndex(results: RunResults, batch: BatchProgress): number {
-  // A violation of the checker `calls-end` has the time at which the hanging call began, which may precede the fault
-  // that made it hang. These violations are therefore ignored. A hanging call ends the run, so the default of the last
-  // trial is right for them.
-  const checks = results.checks.filter((check) => !(batch.hasHangingCall && check.checker === 'calls-end'));
+  // If a call hangs, the violations of the checker `calls-end` are ignored. That checker dates them to the start of the
+  // call, which may be before the fault. A hanging call ends the run, so the last trial is the right suspect.
+  const checks = batch.hasHangingCall
+    ? results.checks.filter((check) => check.checker !== 'calls-end')
+    : results.checks;
   const violations = checks.flatMap((check) => check.violations);
   const firstViolationAt = Math.min(...violations.map((violation) => violation.at ?? Infinity));
 

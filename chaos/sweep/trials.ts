@@ -14,7 +14,7 @@ import { FaultPoint } from './points.ts';
 
 export const Trial = z.strictObject({
   point: FaultPoint,
-  /** The name of the fault variant. The field keeps this name because it is stored in sweep.json. */
+  /** The name of the fault variant. */
   way: z.string(),
 });
 export type Trial = z.infer<typeof Trial>;
@@ -25,8 +25,8 @@ export function getTrialKey(trial: Trial): string {
 }
 
 /**
- * A fault on a message takes effect only when that message is sent again. The fault therefore lasts for this many of
- * the message's intervals.
+ * A fault on a periodic message takes effect only when that message is sent again. The fault is therefore extended by
+ * this many intervals between two such messages.
  */
 const MESSAGE_WAIT_FACTOR = 2;
 
@@ -59,8 +59,8 @@ export class SweepVariants {
   /**
    * Converts a trial into a step of a scenario.
    *
-   * @param messageIntervalMs How long a message may take to occur again. The lab always waits a few seconds for a fault
-   *   to take effect, so pass 0 if the message occurs within that time.
+   * @param messageIntervalMs The time between two occurrences of the message that the fault targets. Pass 0 if the
+   *   message occurs at least every few seconds, because the lab always waits that long.
    * @param latencyLimitMs How long a call may take. Some variants last this much longer, to reveal a missing timeout.
    */
   toStep(trial: Trial, messageIntervalMs: number, latencyLimitMs = 0): StepFields {

@@ -1,10 +1,9 @@
 /**
- * Checks claims that apply to the calls of any workload: every call ends, a graceful stop lets open calls finish, calls
- * are fast enough, and few calls fail. A claim is a property that a scenario requires of the system under test, and a
- * call is one request of a client together with its outcome.
+ * Checks the claims that apply to any workload: every call ends, a graceful stop lets open calls finish, calls are fast
+ * enough, and few calls fail.
  *
- * The subfolders contain the workloads that make such calls. ./adapter has the lab's built-in clients for key-value
- * stores, and ./custom runs the workloads that users write.
+ * A claim is a property that a test scenario requires of the system under test. A call is one request of a client,
+ * together with its outcome.
  */
 import { z } from 'zod';
 import { createFinding, requireCoverage } from '../core/checker.ts';
@@ -79,17 +78,20 @@ export const callClaimsWorkload: TargetWorkload = {
     return claimsOfRun.map(([name, { statement, check }]): Checker => ({
       name,
       claim: statement,
-      // A failure in `safety` proves a bug. A failure in `calls` may also be caused by a busy machine.
+      // The category tells the user how to read a failure: `safety` proves a bug, whereas `calls` may be due to a busy
+      // machine.
       category: name === 'graceful-stop' ? 'safety' : 'calls',
       begin: (_nodes, getSharedState) => {
-        // All these checkers share one log. The log receives the history's operations, so `add` has nothing to do.
+        // All these checkers share one `CallLog`. The lab feeds the history directly to that log, so the checker's own
+        // `add` does nothing.
         const log = getSharedState(CallLog);
         return {
           add: () => undefined,
           evaluate: () => {
-            // The limit is a time in ms, except for `error-rate`, where it is a fraction. `graceful-stop` has no limit,
-            // and ignores the fallback of 0.
+            // Despite its name, `findBudgetMs` also returns the fraction for `error-rate`. `graceful-stop` has no
+            // limit, and ignores the 0.
             const limit = findBudgetMs(claims, name) ?? 0;
+            // `requireCoverage` makes a pass inconclusive, with the given reason, if the condition is false.
             return requireCoverage(check(log, limit), [log.calls.length > 0, 'the clients made no calls']);
           },
         };
@@ -104,7 +106,7 @@ export const callClaimsWorkload: TargetWorkload = {
 interface FaultPeriod {
   readonly kind: string;
   readonly begunAt: number;
-  /** Infinity until the fault is healed. */
+  /** The time at which the fault was lifted. It is Infinity while the fault is active. */
   healedAt: number;
 }
 
@@ -133,7 +135,7 @@ class CallLog {
   #addCompletedCall(call: Call | null): void {
     const adapterOperation = toAdapterOperation(call);
     if (!this.#hasReachedSteadyState || call === null) return;
-    // Only the calls of a user's workload and of the built-in clients (the adapter) are checked.
+    // The adapter is the lab's built-in client. Calls from neither the adapter nor a user's workload are ignored.
     if (!isCustomCall(call) && adapterOperation === null) return;
 
     // A compare-and-swap that finds an unexpected value has worked correctly, so it is not an error.
@@ -143,7 +145,10 @@ class CallLog {
   }
 }
 
-/** Checks that no call stays open for longer than the limit. Time before the last fault is healed does not count. */
+/**
+ * Checks that no call stays open for longer than the limit. A call's time counts only from the end of the last fault
+ * that affected it.
+ */
 function checkCallsEnd({ calls, faultsById }: CallLog, limitMs: number): Finding {
   const faults = [...faultsById.values()];
   const violations: Violation[] = [];
@@ -217,7 +222,8 @@ function checkP99Latency(log: CallLog, limitMs: number): Finding {
 function checkErrorRate({ calls }: CallLog, maxErrorShare: number): Finding {
   const failedCalls = calls.filter((call) => call.outcome !== 'ok');
 
-  // Errors are of the same kind if they come from the same function (`f`), and differ only in their numbers.
+  // Two errors are of the same kind if the called function (`f`) is the same, and the messages are equal apart from
+  // digits.
   const callsByErrorKind = Map.groupBy(
     failedCalls,
     ({ f, error }) => `${f} ${error?.replaceAll(/\d+/g, '')}`,

@@ -225,7 +225,8 @@ function ZoneCutButtons() {
 /** Shows an active fault with its age, whether its effect has been verified, and a button that heals it. */
 function FaultListItem({ fault }: { readonly fault: FaultView }) {
   const { store, texts, formatter, sendCommand } = usePage();
-  // The field `dropped` counts the packets or chunks of data that the fault has dropped.
+  // `mechanism` describes how the fault is caused. `droppedCount` is the number of packets or chunks of data that the
+  // fault has dropped.
   const { means: mechanism, from: injectedAt, dropped: droppedCount } = fault;
   const ageMs = store.getServerTime() - injectedAt;
   const hasBeenChecked = fault.proven !== null;

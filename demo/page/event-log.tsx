@@ -52,6 +52,7 @@ export function ScreenReaderAnnouncer() {
     timerRef.current = window.setTimeout(announce, ANNOUNCEMENT_DELAY_MS);
   }, [importantLine?.id, texts]);
 
+  // The CSS class `for-ears` hides the element from everything except screen readers.
   return (
     <p class="for-ears" role="status" aria-live="polite">
       {announcement}

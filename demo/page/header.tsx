@@ -127,6 +127,7 @@ function summarizeTransports(nodes: readonly NodeView[]) {
 
 /** Returns whether the ledger has started and is not closed for an audit. */
 function isLedgerOpen(view: RoomView): boolean {
+  // `books` is the state of the ledger, or null before the ledger has started.
   const ledger = view.books;
   return ledger !== null && !ledger.isClosed;
 }

@@ -50,7 +50,8 @@ export function NodeGlyph({ appearance, position, radius, peerCount }: NodeGlyph
   const arcRadius = radius + (isSmall ? LUNG_ARC_GAP.smallDisc : LUNG_ARC_GAP.fullSizeDisc);
   const p2pShare = (status?.aliveP2p ?? 0) / peerCount;
   const httpShare = (status?.aliveHttp ?? 0) / peerCount;
-  // Each `#state-N` is the colour and pattern of one group. Any further groups share the last of them.
+  // Each `#state-N` is the colour and pattern of one group. Any further groups share the last of them. `--out` is the
+  // colour of a node whose state is unknown.
   const fill =
     groupIndex === null ? 'var(--out)' : `url(#state-${Math.min(groupIndex, GROUP_COLOUR_COUNT - 1)})`;
   // A small disc has room only for the number at the end of the node's name.
@@ -128,7 +129,7 @@ interface LungArcProps {
   readonly lung: 'p2p' | 'http';
 }
 
-/** Draws the arc of one lung as a track, which is filled from its middle towards both ends. */
+/** Draws the arc of one lung. `lung-track` is the whole arc, and `lung-air` is the filled part in its middle. */
 function LungArc({ centre, radius, side, filledShare, lung }: LungArcProps) {
   const clampedShare = Math.max(0, Math.min(1, filledShare));
   // The angle 0 points to the right.

@@ -155,7 +155,7 @@ export interface PageTexts {
   readonly closeButton: string;
 }
 
-/** The texts of the payments tab. Zeca is a fictional customer, whom visitors can make pay. */
+/** The texts of the payments tab. Zeca is a fictional customer. Visitors press buttons to make him send payments. */
 interface PaymentsViewTexts {
   readonly describeSituation: (situation: Situation, formatter: NumberFormatter) => string;
   readonly getSiteName: (name: string) => string;

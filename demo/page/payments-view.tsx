@@ -1,12 +1,11 @@
 /**
- * The payments tab, which the demo's page shows first. It presents the payment ledger that runs on the cluster.
+ * The payments tab of the demo's page. It presents the payment ledger that runs on the cluster.
  *
  * The ledger has two sites. Each site has its own nodes and ledger processes, and one further node serves both sites.
- * The tab shows each site with its money and its recent payments, a sentence about the current situation, and the
- * results of the ledger's checkers. Visitors can also make a payer named Zeca attempt payments.
+ * The tab shows each site's money and recent payments, and the results of the ledger's correctness checks. A visitor
+ * can also make payments as Zeca, a fictional customer.
  *
- * Controls are disabled while the page `isStale`, which means that the server has been silent for too long. Text with
- * the CSS class `for-ears` is only for screen readers.
+ * The CSS class `for-ears` marks text that is only for screen readers.
  */
 import { splitNodesBySite } from '../room/model.ts';
 import type { PaymentAttempt, LedgerView, SiteView, SpendingView } from '../room/model.ts';
@@ -63,10 +62,10 @@ function SiteCard({ site }: { readonly site: SiteView }) {
   const { view, texts, formatter } = usePage();
   const siteTexts = texts.paymentsView;
   const { books: ledger } = view;
-  // While the ledger is closed, for example for an audit, no site pays, so that does not count as a stall.
+  // `books` is the state of the ledger. No site pays while the ledger is closed for an audit, so that is not a stall.
   const isLedgerOpen = ledger !== null && !ledger.isClosed;
   const isStalled = isLedgerOpen && !site.isPaying;
-  // At a stalled site, a warning takes the place of the first payment in the list.
+  // A stalled site shows a warning in the first row of its list, so it has room for one payment less.
   const visiblePayments = isStalled ? site.recent.slice(1) : site.recent;
 
   return (
@@ -118,6 +117,7 @@ interface ProcessButtonProps {
 
 /** Shows a ledger process. A click kills the process, or starts it again if it has been killed. */
 function ProcessButton({ name, processNumber, isServing }: ProcessButtonProps) {
+  // `isStale` means that the server has been silent for too long. Controls are then disabled.
   const { view, texts, sendCommand, isStale } = usePage();
   const killFault = listActiveFaults(view).find(
     ({ request }) => request.kind === 'kill-ledger' && request.process === name,
@@ -213,6 +213,7 @@ function SharedNode({ ledger }: { readonly ledger: LedgerView }) {
 /** Shows the buttons that cut the network between the sites and make Zeca pay, and the results of his payments. */
 function PayerControls() {
   const { view, texts, sendCommand, isStale } = usePage();
+  // The state of Zeca's latest spending. It is null until a visitor has made him pay.
   const { zeca: spending } = view;
   const isSpendingInProgress = spending !== null && !spending.isOver;
   const partition = listActiveFaults(view).find(({ request }) => request.kind === 'partition');

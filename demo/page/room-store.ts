@@ -1,9 +1,9 @@
 /**
- * Connects the demo's page (the control room) to its server, and keeps the page's copy of the room's data.
+ * Connects the demo's page, which is called the control room, to its server. The store keeps the page's copy of the
+ * room's data.
  *
  * The server first sends a snapshot and then streams events. The store applies the events with the same reducer as the
- * server. Events are collected and applied once per animation frame, so a busy cluster causes no more frames than a
- * quiet cluster.
+ * server. It collects them and applies them once per animation frame, so that a burst of events causes only one render.
  */
 import { useEffect, useState } from 'preact/hooks';
 import { reduceRoom } from '../room/reducer.ts';
@@ -47,7 +47,7 @@ export function createRoomStore(): RoomStore {
   let state: RoomStoreState = { view: null, isStale: false };
   let pendingEvents: RoomEvent[] = [];
   let lastMessageAt = performance.now();
-  // The id of the requested animation frame is 0 while no frame is requested.
+  // The id from `requestAnimationFrame`, or 0 while no frame is requested.
   let frameRequestId = 0;
 
   const setState = (newState: RoomStoreState): void => {

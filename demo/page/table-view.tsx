@@ -119,7 +119,10 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
   );
 }
 
-/** Shows the colour and letter that all nodes with the same records share. A node with an unknown state gets none. */
+/**
+ * Shows the colour and letter of a node's group. Nodes with the same records form a group. `groupIndex` is null if the
+ * node's state is unknown.
+ */
 function GroupBadge({ groupIndex }: { readonly groupIndex: number | null }) {
   if (groupIndex === null) return null;
 

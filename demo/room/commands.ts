@@ -32,8 +32,8 @@ export const Command = z.discriminatedUnion('do', [
   /** Kills one process of the ledger. */
   z.strictObject({ do: z.literal('kill-ledger'), process: Name }),
   /**
-   * Makes the demo's payer spend his whole balance, either at the site that does not hold his money (`far`) or at both
-   * sites at once (`twice`).
+   * Makes the demo's payer spend his whole balance. The ledger has two sites, and one of them holds his money. With
+   * `far`, he pays at the other site. With `twice`, he pays at both sites at once.
    */
   z.strictObject({ do: z.literal('spend'), kind: z.enum(['far', 'twice']) }),
   /** Heals all faults, checks the ledger's history, and produces a signed archive of the results. */

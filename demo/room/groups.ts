@@ -60,7 +60,7 @@ export function groupNodesByState(view: ClusterView): readonly NodeGroup[] {
 
 /** Lists the roots that the node has had within the last `ROOT_WINDOW_MS`. A root lasts until the next root appears. */
 function listRecentRoots(node: NodeView, now: number): readonly string[] {
-  // `node.roots` lists the node's roots from oldest to newest, each with the time `at` which it appeared.
+  // `node.roots` lists the node's roots from oldest to newest. The field `at` is the time when a root appeared.
   const recentRoots = node.roots.filter((_, index) => {
     const validUntil = node.roots[index + 1]?.at ?? now;
     return validUntil >= now - ROOT_WINDOW_MS;

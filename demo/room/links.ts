@@ -1,10 +1,9 @@
 /**
- * Computes the edges of the cluster graph on the demo's page. For each pair of nodes, it determines which lungs (a
- * node's two transports, P2P and HTTP) connect the pair, and which lung carries the data.
+ * Computes the edges of the cluster graph on the demo's page. Each node has two transports, P2P and HTTP, which are
+ * called lungs.
  *
- * A lung connects a pair if each node reports the other as alive on that lung. P2P carries the data if it connects the
- * pair, and HTTP does otherwise (see docs/explanation/architecture.md). The result depends only on the pair's own
- * links, and not on the overall mode that either node reports.
+ * A lung connects two nodes if each reports the other as alive on that lung. If both lungs connect them, P2P carries
+ * the data.
  */
 import { isResponding } from '../cluster-view.ts';
 import type { ClusterView, NodeView } from '../cluster-view.ts';
@@ -30,7 +29,7 @@ export function computePairLinks(view: ClusterView): readonly PairLink[] {
   const peerLinksByNode = new Map(nodes.map((node) => [node, indexLinksByPeerId(node)]));
 
   const findReportedLink = (reporter: NodeView, peer: NodeView): PeerLinkStates | undefined => {
-    // `said` is the status that a node last reported. Without it, the peer's id is unknown, and '' matches no link.
+    // `said` is the status that the peer last reported, and contains its id. If there is none, '' matches no link.
     const peerStatus = peer.said;
     return peerLinksByNode.get(reporter)?.get(peerStatus?.peerId ?? '');
   };

@@ -140,6 +140,7 @@ export interface LogLine {
   readonly id: number;
   /** The time of the logged event. */
   readonly at: number;
+  /** What the line reports. */
   readonly fact: LogEntry;
 }
 
@@ -197,8 +198,8 @@ export interface LedgerView {
   readonly shared: string;
   readonly checks: readonly CheckView[];
   /**
-   * Whether a ledger process has requested money from the other site and has received no response. This state lasts
-   * until a few seconds after a network cut has been healed.
+   * Whether a site counts as frozen, because it has not responded to the other site's request for money. This state
+   * lasts until a few seconds after a network cut has been healed.
    */
   readonly isFrozen: boolean;
   /** Whether payments are suspended, because the session is being audited or the next session is being opened. */

@@ -39,11 +39,13 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
     faults: [],
     log: [],
     lastLogId: 0,
+    // The progress of the demo's guided tour.
     tour: null,
-    // The state of the payment ledger.
+    // The state of the payment ledger, also called the books.
     books: null,
-    // The latest payments of Zeca, who is the payer that visitors control.
+    // The latest payments of Zeca, a fictional customer whom the page's visitors control.
     zeca: null,
+    // The latest write conflict that a visitor has created.
     conflict: null,
   };
 }
@@ -52,7 +54,7 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
 export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
   switch (event.type) {
     case 'begun': {
-      // A fault has been injected.
+      // A fault has been injected. Its `request` describes which fault was requested.
       const faults = [...room.faults, event.fault].slice(-MAX_FAULTS);
       return addLogLine({ ...room, faults }, event.at, { type: 'begun', request: event.fault.request });
     }
@@ -69,13 +71,14 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
     case 'conflict':
       return { ...room, conflict: event.conflict };
     case 'fact': {
-      // The event carries a finished log entry (`fact`). The entry `started` also clears the log and the payment
-      // counts, because visitors have no interest in what happened while the nodes were starting.
+      // A `fact` is a ready-made log entry. The entry `started` also clears the log and the payment counts, to hide
+      // what happened while the nodes were starting.
       const isDemoStart = event.fact.type === 'started';
       const baseRoom = isDemoStart ? { ...room, log: [], traffic: [] } : room;
       return addLogLine(baseRoom, event.at, event.fact);
     }
     case 'write':
+      // A payment has been acknowledged or has failed.
       return {
         ...room,
         cluster: reduceClusterView(room.cluster, event),
@@ -91,7 +94,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return addLogLine(updatedRoom, event.at, { type: 'reach', node: event.node, reach: event.reach });
     }
     case 'lattice': {
-      // A node has reported an event of its own. `dated` wraps that event with its id and time.
+      // A node has reported an event. `dated` has the form `{ id, at, event }`.
       const nodeEvent = event.dated.event;
       const cluster = reduceClusterView(room.cluster, event);
       const updatedRoom = { ...room, cluster };

@@ -1,8 +1,8 @@
 /**
- * Summarises the current situation from the viewpoint of the payers. The demo's page shows the result as one sentence.
+ * Summarises the current situation for the demo's page, which shows it as one sentence.
  *
- * The payers use a payment ledger that runs on the cluster at two sites. A lung is one of a node's two transports, P2P
- * or HTTP.
+ * The demo runs a payment ledger on a cluster with two sites. Each node has two transports, P2P and HTTP, which are
+ * called its lungs.
  */
 import type { LedgerView, CutLung, FaultRequest, RoomView } from './model.ts';
 import { listActiveFaults } from './reducer.ts';
@@ -50,7 +50,7 @@ export function determineSituation(view: RoomView, ledger: LedgerView): Situatio
     if ('lung' in request && request.lung !== 'both') return { type: 'lung', lung: request.lung };
   }
 
-  // A ledger process still waits for a response from the other site for a few seconds after a cut has been healed.
+  // After a cut has been healed, the ledger needs a few seconds until it receives a response from the other site.
   const isWaitingForOtherSite = ledger.isFrozen;
   return { type: isWaitingForOtherSite ? 'rejoining' : 'well' };
 }

@@ -9,7 +9,7 @@ import { NodeClients } from './node-clients.ts';
 import { waitUntil } from './wait-helpers.ts';
 
 const POLL_INTERVAL_MS = 10_000;
-/** The timeout grows with the cluster. A cluster of fifty nodes took 10 s per node on two cores. */
+/** Three times the measured time: on two cores, a cluster of fifty nodes needed 10 s per node. */
 const TIMEOUT_PER_NODE_MS = 30_000;
 
 /**

@@ -54,8 +54,8 @@ class NodeWatcher {
   readonly #node: LatticeNode;
   readonly #dependencies: WatcherDependencies;
   /**
-   * The reachability that was last reported to the page. It becomes `unsure` when an event arrives from a node that was
-   * down. The result of the next status request then counts as a change, and is reported whatever it is.
+   * The reachability that was last reported to the page. An event from a node that is `down` changes it to `unsure`,
+   * which forces a new report after the next status request.
    */
   #reachability: 'up' | 'down' | 'unsure' = 'up';
   /**

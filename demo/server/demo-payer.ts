@@ -106,6 +106,7 @@ export class DemoPayer {
     const { payers } = this.#session;
     const attempts = this.#createPendingAttempts(kind);
 
+    // The event `zeca` tells the page the current state of Zeca's payments.
     const publishProgress = ({ isOver }: { readonly isOver: boolean }): void =>
       this.#applyEvent({
         type: 'zeca',

@@ -2,12 +2,13 @@
  * Injects and heals the faults that visitors and the guided tour request on the demo's page, and reports each change to
  * the page as an event.
  *
- * Faults of nodes and of the network go to the nemesis, which is the part of the chaos lab that injects faults. A
- * process of the payment ledger is killed directly. The operations run one at a time in the order of their requests, so
- * that two faults never change the same link at once.
+ * Faults of nodes and of the network go to the nemesis, which is the part of the chaos lab that injects faults. The
+ * demo also runs a payment ledger, whose processes this file kills directly. The operations run one at a time, so that
+ * two faults never change the same link at once.
  *
  * A lung is one of a node's two transports, P2P or HTTP. Evidence is the set of observations which show that a fault
- * has taken effect.
+ * has taken effect. A `RoomRefusal` is an error that tells the visitor, in English and Portuguese, why a request is not
+ * possible.
  */
 import { coversPort, createEvidence, isCut, splitNodes } from 'aethel-chaos/plugin';
 import type { ClusterNode, Evidence, FaultSpec } from 'aethel-chaos/plugin';
@@ -104,7 +105,7 @@ export class FaultController {
     });
   }
 
-  /** Heals the faults that keep a node killed or frozen. A running node is killed first, and thus restarted. */
+  /** Brings a killed or frozen node back by healing its faults. A running node is killed first, so that it restarts. */
   restart(nodeName: string): Promise<void> {
     return this.#queue.run(async () => {
       const isRunning = this.#requireNode(nodeName).state === 'running';
@@ -146,7 +147,7 @@ export class FaultController {
 
     const isBlocked = (lung: string, sender: string, receiver: string): boolean =>
       partitions.some((partition) => {
-        // `grudges` is the stored name of the drop rules, by which one node drops the packets of another.
+        // `grudges` lists which nodes drop the packets of which other nodes.
         const dropRules = partition.grudges ?? {};
         return coversPort(partition, lung) && isCut(dropRules, sender, receiver);
       });
@@ -192,7 +193,7 @@ export class FaultController {
 
   async #injectClusterFault(id: number, request: ClusterFaultRequest): Promise<FaultHandle> {
     const { nemesis } = this.#getSession();
-    // `lab` is the context of the current run. Its history has its own clock, whose times are converted below.
+    // The history of the lab's run has its own clock. `toEpochMs` converts its times to times since the epoch.
     const { history } = nemesis.lab;
 
     this.#validateRequest(request);
@@ -259,8 +260,7 @@ export class FaultController {
     const { healedAt, lastEvidence } = await this.#requireActiveFault(faultId).heal();
     this.#activeFaultsById.delete(faultId);
 
-    // A short network cut may not have blocked any traffic. The final audit reports such an unverified fault, but the
-    // page does not.
+    // Negative evidence is not shown on the page, because a short network cut may simply have had no traffic to block.
     if (lastEvidence?.ok === true) this.#reportEvidence(faultId, lastEvidence);
     this.#applyEvent({ type: 'ended', at: healedAt, id: faultId });
   }

@@ -1,6 +1,6 @@
 /**
- * Implements `npm run demo -- --once`, which runs the demo's guided tour without the web page. The hypothesis and the
- * verdict of each step are printed in the terminal, with the same texts that the page uses.
+ * Implements `npm run demo -- --once`, which runs the demo's guided tour in the terminal instead of the web page. Each
+ * step of the tour is an experiment on a cluster. The terminal shows the step's hypothesis, and then its verdict.
  */
 import type { Language } from '../language.ts';
 import { createNumberFormatter } from '../page/number-formatter.ts';
@@ -20,8 +20,8 @@ type TourVerdict = 'pass' | 'fail' | 'inconclusive';
 
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE } as const;
 /**
- * There is no audience, so the tour leaves no time for reading. Each step instead lasts for twenty payments in the
- * demo's ledger, which take about two seconds.
+ * Without an audience, the tour needs no pauses for reading. The demo makes payments continuously, and each step lasts
+ * until twenty payments have been made (about two seconds).
  */
 const HEADLESS_PACE: TourPace = { readingTimeMs: 0, paymentsPerStep: 20 };
 
@@ -52,7 +52,7 @@ export async function runHeadlessTour(
     if (!event.tour.running) tourEndController.abort();
   };
 
-  // The room runs the cluster and holds the state that the page would show. A session is one run of a cluster.
+  // The `Room` is the demo's backend, which runs the cluster and the tour. A session is one run of a cluster.
   const room = new Room(dependencies, handleEvent, { pace: HEADLESS_PACE, maxSessions: 1 });
   const roomStopped = room.run(AbortSignal.any([tourEndController.signal, signal]));
   const tourStarted = room.firstSessionReady.then(() => room.execute({ do: 'tour' }));

@@ -1,10 +1,10 @@
 /**
- * Monitors the payment ledger for the demo's page. The monitor follows the history of one session (the lifetime of one
- * ledger) while that history is being recorded. It computes what payers experience at each of the ledger's two sites,
- * and what the ledger's checkers have found so far.
+ * Monitors the payment ledger for the demo's page. The monitor follows the history of one session, which lasts from the
+ * ledger's start to its end. It computes what payers experience at each of the ledger's two sites, and what the
+ * ledger's checkers have found so far.
  *
- * The statistics cover only steady payments, which simulated payers send at a fixed rate. Unless a comment states
- * otherwise, times are milliseconds on the history's own clock.
+ * The statistics cover only steady payments, which simulated payers send at a fixed rate. Times are milliseconds on the
+ * history's own clock.
  */
 import { CallTracker, CheckerSet, type RunContext, type Op } from 'aethel-chaos/plugin';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
@@ -107,12 +107,11 @@ export class LedgerMonitor {
     const isCheckDue = now - this.#lastCheckedAt > CHECK_INTERVAL_MS;
     const checks = isCheckDue ? this.runCheckers() : this.#lastCheckResults;
 
-    // A ledger process marks another site as frozen if that site has not responded to a request for money. Here the
-    // word does not refer to a suspended process.
+    // A site is "frozen" if it has not responded to the other site's request for money.
     const processReports = [...payers.reports.values()];
     const isFrozen = processReports.some((report) => report.sites.some((site) => site.frozen));
 
-    // `shared` names the node that is a witness of both sites. `isClosed` would mean that payments are suspended.
+    // `shared` names the node that is a witness of both sites. The ledger is still running, so it is not closed.
     return { shared: payers.ledger.layout.sharedWitness, sites, checks, isFrozen, isClosed: false };
   }
 

@@ -1,11 +1,11 @@
 /**
  * Scales the demo's own load to the size of its cluster, so that a large cluster still works on a small machine.
  *
- * - Besides following each node's events, the demo polls each node's status, five times per second in a cluster of five
- *   nodes. A status lists all peers, so the cost of polling grows with the square of the number of nodes. The poll
- *   interval grows by the same factor. A node that responds slowly is also polled less often.
- * - Every node must process every write, so the cost of payments grows with the write rate times the number of nodes.
- *   The simulated payers slow down to keep this product constant, up to a limit.
+ * - The demo polls each node's status, and each status lists the node's peers. The cost of polling is therefore the
+ *   number of nodes times the number of peers. The poll interval grows with that cost. A node that responds slowly is
+ *   also polled less often.
+ * - Every node must process every write, so the cost of payments is the write rate times the number of nodes. The
+ *   simulated payers slow down to keep this cost constant, up to a limit.
  */
 
 /**

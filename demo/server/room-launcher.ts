@@ -16,10 +16,7 @@ export interface ServeOptions {
   readonly pageFiles: PageFiles;
   /** The port to listen on, or null to use the default port or the next free port after it. */
   readonly port: number | null;
-  /**
-   * The address to listen on. It is 127.0.0.1, unless the demo runs in a container whose port Docker publishes on the
-   * host's 127.0.0.1.
-   */
+  /** The address to listen on. It is 127.0.0.1, except when the demo runs in a container. */
   readonly host: string;
   /** The host names under which a browser may reach the page, in addition to the loopback names. */
   readonly allowedHosts: readonly string[];
@@ -57,6 +54,7 @@ export async function serveControlRoom(
     const isDefaultPortInUse = options.port === null && server.port !== DEFAULT_PORT;
     if (isDefaultPortInUse) print(texts.formatPortInUse(DEFAULT_PORT, server.port));
 
+    // This URL also works for a container, because Docker publishes its port on the host's 127.0.0.1.
     const url = `http://127.0.0.1:${server.port}`;
     void room.firstSessionReady.then(() => print(texts.formatPageReady(url)));
     await room.run(signal);

@@ -138,7 +138,8 @@ export class Room implements RoomHandlers {
         : originalEvent;
 
     if (event.type === 'status') {
-      // `meanwhile` lists the node's events that arrived while the status was being fetched.
+      // Compare everything that affects the view: the status, the events that arrived while it was being fetched
+      // (`meanwhile`), and whether it begins a new event stream.
       const statusJson = JSON.stringify([event.status, event.meanwhile, event.beginsStream]);
       if (this.#isRepeatedStatus(event, statusJson)) return;
       this.#lastStatusByNode.set(event.node, statusJson);
@@ -273,7 +274,8 @@ export class Room implements RoomHandlers {
 
   /** Heals all faults, closes the session, and logs the verdict of its audit. */
   async #runAudit(): Promise<SessionResult> {
-    // The session is closed within the callback, so that no new fault can be injected after the others are healed.
+    // `healAll` runs the callback before any new fault can be injected, so the session closes without faults. The
+    // promise carries the result of `close` out of the callback.
     const sessionResult = Promise.withResolvers<SessionResult>();
     await this.#faults.healAll(() => {
       this.#requireSession();
@@ -480,7 +482,8 @@ export class Room implements RoomHandlers {
       ledgerMonitor: ledger.monitor,
       payer: ledger.payer,
       faults: this.#faults,
-      // The payers reach the ledger of each site through a gateway. This is the process that serves the first site.
+      // Each site of the ledger has a gateway, which sends payments to one process. This returns the first site's
+      // process.
       getActiveProcessName: () => payers.gateways[0]?.preferredProcess.name ?? '',
       runAudit: () => this.#runAudit(),
       getView: () => this.#view,
@@ -564,8 +567,8 @@ function serializeVersions(entry: EntryResponse): string {
 }
 
 /**
- * Reduces a node's status to the fields that the page shows. In a large cluster, only the peers in the node's active
- * view are kept, which are the peers with lasting links. Links to other peers are short-lived.
+ * Reduces a node's status to the fields that the page shows. A node of a large cluster lists its lasting links in
+ * `active_view`. Only those peers are kept, because links to other peers are short-lived.
  */
 function trimStatus(status: StatusSnapshot): StatusSnapshot {
   const activePeerIds = status.members?.active_view;

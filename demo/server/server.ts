@@ -50,8 +50,7 @@ export class RoomRefusal extends Error {
 const TOKEN_PLACEHOLDER = '%AETHEL_ROOM_TOKEN%';
 
 /**
- * Forbids inline scripts and all resources from other origins. The page sets inline styles only from its script, which
- * this policy allows.
+ * Forbids inline scripts, inline styles and all resources from other origins. The page's script can still set styles.
  */
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
@@ -187,6 +186,7 @@ function sendEvidence(response: Response, archivePath: string | null): void {
       'Not found',
       'There is no evidence to download yet, because no audit has finished. Run the tour to its end first.',
     );
+  // Without `dotfiles`, Express would refuse a path that has a directory whose name starts with a dot.
   else response.download(archivePath, path.basename(archivePath), { dotfiles: 'allow' });
 }
 

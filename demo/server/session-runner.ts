@@ -100,8 +100,8 @@ export class SessionRunner {
 
       const sessionRun = this.#runSession(outputDirectory, listeners, signal);
 
-      // `#sessionResult` passes the session's result or error on to a caller of `close`. There may be no such caller,
-      // so the empty handler prevents an unhandled rejection.
+      // `close` returns this promise, which settles like `sessionRun`. `close` might never be called, so the empty
+      // handler prevents an unhandled rejection.
       this.#sessionResult.resolve(sessionRun);
       this.#sessionResult.promise.catch(() => undefined);
 
@@ -190,7 +190,7 @@ export class SessionRunner {
     const evidencePackPath = `${runDirectory}.evidence.tar.gz`;
     await packEvidence({
       run: runDirectory,
-      // This is the directory in which to look up a run by its ID. It is not needed here, because `run` is a path.
+      // `packEvidence` requires this option, but ignores it when `run` is a path.
       results: outputDirectory,
       key: path.join(outputDirectory, SIGNING_KEY_FILE),
       out: evidencePackPath,

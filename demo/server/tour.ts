@@ -53,10 +53,7 @@ export interface TourPace {
  */
 export const PRESENTATION_PACE: TourPace = { readingTimeMs: 5000, paymentsPerStep: 50 };
 
-/**
- * This is many times longer than a recovery usually takes (see section 8 of docs/DESIGN.md), because the machine may be
- * busy.
- */
+/** A recovery usually takes a small fraction of this time, but the machine may be busy. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 50;
 /** The node that the `kill` step kills. It belongs to the first site. */
@@ -99,7 +96,7 @@ export class Tour {
         await sleep(this.#pace.readingTimeMs, signal);
       }
 
-      // This initial value is never reported. It remains only if the tour is stopped, and the step is then skipped.
+      // This placeholder is never reported. `#runStep` replaces it, unless the tour is stopped and the step is skipped.
       let outcome = FAILED;
       if (!signal.aborted) this.#updateStep(stepName, { state: 'running' });
       if (!signal.aborted) outcome = await this.#runStep(stepName).catch(toInconclusiveOutcome);
@@ -152,8 +149,8 @@ export class Tour {
           lung: 'both',
         });
       case 'price':
-        // This step shows the price of safety. A payer pays at the site that does not hold his money. That site cannot
-        // reach the money during the partition, and so refuses the payment.
+        // This step shows the price of safety. The demo's payer pays at the `far` site, which does not hold his money.
+        // That site cannot reach the money during the partition, so it refuses the payment.
         return this.#checkSpending('far', ['funds-unreachable']);
       case 'twice':
         // A payer sends the same money at both sites, and only the site that holds the money settles the payment.
@@ -214,7 +211,7 @@ export class Tour {
       if (!isStillSettling) return FAILED_BY_STALL;
     }
 
-    // The verification is retried, because nodes in P2P mode send so little over HTTP that a cut of HTTP may have
+    // The check that the fault took effect is retried. Nodes in P2P mode rarely use HTTP, so a cut of HTTP may have
     // nothing to block at first.
     const isVerified = fault === null || (await this.#waitFor(() => faults.verify(fault.id)));
     return {
@@ -259,7 +256,7 @@ export class Tour {
     // An error makes the step inconclusive, and the page shows the error's message.
     if (results.verdict !== 'pass') throw new Error(results.reasons[0]);
 
-    // The checker against overdrafts also counts the settled payments.
+    // The checker `no-overdraft` also reports the number of settled payments.
     const overdraftCheck = results.checks.find((check) => check.checker === 'no-overdraft');
     const settledCount = overdraftCheck?.numbers?.['settled'] ?? 0;
     return { state: 'pass', detail: { type: 'audited', transfers: settledCount } };

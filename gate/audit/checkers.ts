@@ -1,7 +1,8 @@
 /**
- * The checkers that evaluate the audit, which examines the cluster after every recovery from faults (./workload.ts).
- * Each part of the audit has its own checker, so that a failure names the violated guarantee. A "promise" is such a
- * guarantee, and ../promises.ts defines the ids `P2`, `P4` and `P6`.
+ * Defines the checkers for the audit. The audit (./workload.ts) examines the cluster after every recovery from faults,
+ * and records its results in the run's history. Each checker evaluates the results of one part of the audit.
+ *
+ * `P2`, `P4` and `P6` are ids of the product's documented guarantees, which ../promises.ts calls promises.
  */
 import {
   FAULT_EVENT,
@@ -25,6 +26,7 @@ export const linkRecoveryChecker = createLivenessChecker({
 
 export const writeRecoveryChecker = createLivenessChecker({
   name: 'writes-recover',
+  // A write with `w=all` waits until all members have stored it.
   claim: 'after a recovery, a write with w=all succeeds on every node',
   promise: 'P2',
 });
@@ -45,6 +47,7 @@ export const poolRecoveryChecker: Checker = {
   needsRealNodes: true,
 };
 
+/** Reports the results of the audit's attempts (probes) to exchange records as a revoked member. */
 export const revokedMemberChecker = restrictToRunsWith(
   'revocation',
   createProbeChecker(
@@ -91,7 +94,7 @@ function createLivenessChecker(options: LivenessOptions): Checker {
 class LivenessCheckerState implements CheckerState {
   readonly #options: LivenessOptions;
   /** Tracks the periods in which the machine was starved of CPU time. */
-  readonly #clock = new UnstarvedClock();
+  readonly #starvationTracker = new UnstarvedClock();
   readonly #audits: InferOp<typeof LATTICE_EVENTS.audit>[] = [];
   #recoveryCount = 0;
   #isBackendSupported = true;
@@ -101,7 +104,7 @@ class LivenessCheckerState implements CheckerState {
   }
 
   add(op: Op): void {
-    this.#clock.add(op);
+    this.#starvationTracker.add(op);
     if (LAB_EVENTS.run.is(op))
       this.#isBackendSupported = this.#options.supportsBackend?.(op.value.backend) ?? true;
     if (LAB_EVENTS.mark.is(op) && op.value === 'recovered') this.#recoveryCount += 1;
@@ -109,8 +112,8 @@ class LivenessCheckerState implements CheckerState {
   }
 
   isApplicable(): boolean {
-    // Whether a backend is supported depends on the current operating system, and a stored history may come from
-    // another one. If the history contains audits, this part was evidently able to run there.
+    // A stored history may come from another operating system, on which the backend was supported. So the checker also
+    // applies if the history contains audits.
     const canAudit = this.#isBackendSupported || this.#audits.length > 0;
     return this.#recoveryCount > 0 && canAudit;
   }
@@ -119,7 +122,7 @@ class LivenessCheckerState implements CheckerState {
     // An audit began at `value.from`, and ended at `time`.
     const failedAudits = this.#audits.filter((audit) => audit.value.problems.length > 0);
     const conclusiveFailures = failedAudits.filter(
-      (audit) => !this.#clock.isTooStarved(audit.value.from, audit.time),
+      (audit) => !this.#starvationTracker.isTooStarved(audit.value.from, audit.time),
     );
     const violations = conclusiveFailures.flatMap((audit) =>
       audit.value.problems.map(({ node, what }) => ({

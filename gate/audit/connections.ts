@@ -1,9 +1,9 @@
 /**
- * The part of the audit after a recovery (./workload.ts) that checks that no node has leaked connections.
+ * Checks that no node has leaked connections. This is one part of the audit (./workload.ts) that runs whenever the
+ * cluster has recovered from a fault.
  *
- * The numbers come from the kernel's table of TCP sockets, and not from the node itself. Only the end that opened a
- * connection is counted, because the accepting end of a connection that broke during a partition may stay open for a
- * while.
+ * The numbers come from the kernel's table of TCP sockets, and not from the node itself. Only outgoing connections are
+ * counted, because an incoming connection that broke during a partition may stay open for a while.
  */
 import { readFile } from 'node:fs/promises';
 import type { Lung } from '../cluster/lungs.ts';
@@ -36,13 +36,15 @@ export function canCountConnections(backend: string): boolean {
 }
 
 /**
- * Checks each node repeatedly until it passes or the time is up. The check returns a problem, or null if there is none.
+ * Checks each node repeatedly until it passes or the time is up. The callback returns a description of the problem, or
+ * null if the node passes.
  */
 export const auditConnections: AuditPart = (context) => {
   const cluster = context.cluster as ManagedCluster;
   return pollEachMember(context, async ({ node }) => {
     const socketTable = await readSocketTable(cluster, node.name);
     const remoteAddresses = parseRemoteAddresses(socketTable);
+    // A pool is the set of this node's connections to one peer over one lung.
     const pools = listDestinations(cluster, node.name).map((destination) => ({
       ...destination,
       connectionCount: remoteAddresses.filter((address) => address === destination.address).length,

@@ -1,7 +1,6 @@
 /**
- * The part of the audit after a recovery (./workload.ts) that checks that every node is ready again, and that its local
- * health multiplier is back to normal. That multiplier, from 1 to 9, is the factor by which an overloaded node
- * lengthens its timeouts.
+ * Checks that every node is ready again after the cluster has recovered from a fault, and that no node still considers
+ * itself overloaded. A node reports its load as a multiplier from 1 to 9, by which it lengthens its timeouts.
  */
 import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
@@ -12,6 +11,7 @@ import type { AuditPart } from './part.ts';
  */
 const MAX_NORMAL_MULTIPLIER = 2;
 
+/** Polls each node. The callback returns a description of the problem, or null if the node is healthy. */
 export const auditHealth: AuditPart = (context) =>
   pollEachMember(context, async ({ client }) => {
     const status = await client.fetchStatus();

@@ -1,10 +1,10 @@
 /**
- * The part of the audit after a recovery (./workload.ts) that checks that every pair of nodes communicates on both
- * lungs. The lungs are a node's two transports, P2P (libp2p) and HTTP.
+ * Checks that every pair of nodes communicates on both lungs after a fault has been healed. The lungs are a node's two
+ * transports, P2P (libp2p) and HTTP. This is one part of the audit in ./workload.ts.
  *
  * While P2P works, a node polls each member over HTTP only every ten seconds. To avoid that wait, the audit makes each
- * node poll all members immediately. Forcing the node to use HTTP would have the same effect. However, the node would
- * count that as unstable P2P, and would return to P2P more slowly after the next fault.
+ * node poll all members immediately. It must not force the node into HTTP mode instead, because the node would then
+ * distrust P2P and return to it more slowly after the next fault.
  */
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import type { Lung } from '../cluster/lungs.ts';
@@ -26,9 +26,9 @@ interface ExpectedPeer {
 }
 
 /**
- * Audits the nodes one after the other. A node also counts an incoming request as contact, so if all nodes polled at
- * once, a working direction would hide a broken one. The audit ends at the first node that fails, so that the time
- * limits of several nodes do not add up.
+ * Audits the nodes one after the other. If all nodes polled at once, a poll from B to A would count as A's contact with
+ * B, and would hide that A cannot reach B. The audit ends at the first node that fails, so that the time limits of
+ * several nodes do not add up.
  */
 export const auditLinks: AuditPart = async (context, healedAt) => {
   for (const member of context.members) {
@@ -46,7 +46,8 @@ function auditLinksFrom(
   const { history, observer } = context;
   // Nodes of version 2.0 cannot be made to poll immediately. They are recognised by a status without `local_health`.
   const canTriggerPolls = observer.findLatest(member.node.name)?.status.local_health !== undefined;
-  // Only a contact after these times counts. A triggered poll must be new, so that it tests this node's direction.
+  // Only a contact after these times counts. For HTTP, the contact must come from a poll that is triggered below,
+  // because an earlier contact may have been started by the peer.
   const contactRequiredSince = { p2p: healedAt, http: canTriggerPolls ? history.now() : healedAt };
   let lastTriggeredAt = -Infinity;
 

@@ -8,9 +8,8 @@ import { tryWaitUntil } from '../best-effort-wait.ts';
 import type { Member } from '../member.ts';
 
 /**
- * How long one part of the audit may take. Time in which the nodes wait for a CPU does not count (see
- * ../unstarved-clock.ts). The limit is about twice the longest time that a correct node needs: a node of version 2.0
- * may take 14 s to contact a member over HTTP.
+ * How long one part of the audit may take, not counting time in which the nodes wait for a CPU. The slowest correct
+ * case takes about half as long: a node of version 2.0 may need 14 s to contact a member over HTTP.
  */
 export const AUDIT_LIMIT_MS = 30_000;
 

@@ -1,7 +1,7 @@
 /**
- * The part of the audit after a recovery (./workload.ts) that checks that every node still rejects each cluster key
- * that was removed earlier in the run. The cluster key is the shared secret that members need to connect to each other.
- * This tests the guarantee P6, "only members take part".
+ * Checks that every node still rejects the cluster keys that were removed earlier in the run. A cluster key is the
+ * shared secret that members need to connect to each other. ./workload.ts runs this audit after the cluster has
+ * recovered from a fault. It tests the guarantee P6, "only members take part".
  */
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import { deriveLungKeys } from '../cluster/handshakes.ts';

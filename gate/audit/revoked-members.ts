@@ -1,14 +1,13 @@
 /**
- * The part of the audit after a recovery (./workload.ts) that checks that every node still rejects each member that was
- * revoked earlier in the run. This tests the guarantee P6, "only members take part".
+ * Checks that every node still rejects each member that was revoked (expelled) earlier in the run. This tests the
+ * guarantee P6, "only members take part". It is a part of the audit that follows each recovery (./workload.ts).
  *
- * The most recently revoked member keeps running, and keeps trying to synchronise over both transports. A record that
- * leaks to or from that member stays in the store, so each audit also finds the leaks since the previous audit. Members
- * that were revoked earlier are *retired*: their processes are ended for good. In addition, the audit sends a request
- * with the identity of every revoked member, retired or not.
+ * The most recently revoked member keeps running, and keeps trying to synchronise. The audit checks that no record has
+ * leaked to or from it. Members that were revoked earlier are *retired*, which means that their processes are ended for
+ * good. The audit also sends a request with the identity of every revoked member, retired or not.
  *
  * Each check is recorded in the run's history as a probe, with the acceptable results (`wanted`) and the actual result
- * (`found`). A control probe only shows that the other probes were able to work.
+ * (`found`). A control probe checks a precondition of the other probes.
  */
 import { KeysResponse } from '../../node/http/schemas.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -136,6 +135,8 @@ async function provokeLeak(
     await startRevokedMember(cluster, revokedMember);
   }
 
+  // The revoked member writes keys with `memberKeyPrefix`. The regular members write keys with `secretKeyPrefix`, which
+  // the revoked member must never receive.
   const prefixes = getKeyPrefixes(revokedMember);
   await Promise.all([
     writeNewKey(context, revokedMember, prefixes.memberKeyPrefix),

@@ -2,10 +2,9 @@
  * Acts as an attacker who holds the identities of revoked members. Whenever a node starts, the attacker immediately
  * pushes the revoked members' records to that node.
  *
- * This exposes a node that forgets a revocation when it restarts. Such a node is vulnerable only until it learns the
- * revocation again from the first honest member that it meets. The revoked member's own process retries only once a
- * second, and would usually miss that moment, but a determined attacker would not. The responses to the pushes are not
- * checked. Instead, the next audit looks for the pushed records (./revoked-members.ts).
+ * This exposes a node that forgets a revocation when it restarts. Such a node is vulnerable only briefly, until it
+ * learns the revocation again from another member, so the attacker pushes very often. A later check looks for the
+ * pushed records on the nodes (./revoked-members.ts).
  */
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import { pushRecords } from '../cluster/http-lung-client.ts';
@@ -25,8 +24,8 @@ interface CachedClusterKey {
   /** The shared secret that members need to connect to each other. */
   readonly key: Buffer;
   /**
-   * How many old cluster keys had been removed by key rotations when this key was read. Once more keys have been
-   * removed, this key may be outdated.
+   * How many cluster keys had been retired when this key was read. A higher count later means that the key has been
+   * rotated, and must be read again.
    */
   readonly removedKeyCount: number;
 }

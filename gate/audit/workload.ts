@@ -41,8 +41,8 @@ import { auditWrites } from './writes.ts';
 
 export const auditWorkload: TargetWorkload = {
   name: 'audit',
-  // Scenario files of version 2.0 may opt in to this claim, so it is still accepted. It has no effect, because its
-  // checker now always runs.
+  // Scenario files of version 2.0 may enable this checker as a claim. The claim is still accepted, but has no effect,
+  // because the checker now always runs.
   claims: { [revokedMemberChecker.name]: OptInClaim },
   createCheckers: () => [
     linkRecoveryChecker,
@@ -84,8 +84,8 @@ async function runAudit(context: GateContext, healedAt: number): Promise<void> {
     runPart(healthRecoveryChecker, auditHealth),
   ]);
 
-  // This starts the revoked members and writes new records on both sides, so that `auditExclusions` can see whether any
-  // record gets across. Simulated clusters are not audited for exclusions.
+  // This starts the revoked members, and writes new records both to them and to the cluster. `auditExclusions` then
+  // checks that no record passes between the two. Simulated clusters skip this.
   if (cluster.backend !== 'simulated') await provokeRevokedMembers(context, cluster);
 
   const connectionAudit = canCountConnections(cluster.backend)

@@ -1,7 +1,7 @@
 /**
- * The part of the audit after a recovery (./workload.ts) that checks writes with `w=all`, which a node may acknowledge
- * only after all members have stored them. Every node must acknowledge such a write, and the write must then be
- * readable on all nodes.
+ * Checks writes with `w=all`, as one part of the audit that runs after the cluster has recovered from faults. A node
+ * may acknowledge such a write only after all members have stored it. The audit makes one such write on every node. The
+ * write must succeed, and must then be readable on all nodes.
  */
 import PQueue from 'p-queue';
 import { getErrorMessage } from '../util/errors.ts';

@@ -7,6 +7,6 @@ const getRealTimeMs = Date.now.bind(Date);
 
 Date.now = () => getRealTimeMs() + CLOCK_OFFSET_MS;
 
-// This starts the node. The import uses a computed URL because the gate must not depend statically on the node's
-// internals.
+// This import starts the node. The URL is computed because test code in gate/ must not import the node's internals
+// statically.
 await import(new URL('../../node/main.ts', import.meta.url).href);

@@ -1,6 +1,7 @@
 /**
- * A source edit (see ./edits.ts) that lets a test program patch the node's protocol core before anything uses the core.
- * The program must set `globalThis.lieWith` to a function that takes the new core and the node's identity.
+ * A source edit (see ./edits.ts) with which a test program turns a node into a malicious one. The edited node passes
+ * its new protocol core and its identity to `globalThis.lieWith`, before anything uses the core. The program defines
+ * that function, and patches the core there.
  */
 import type { SourceEdit } from './edits.ts';
 

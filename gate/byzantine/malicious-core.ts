@@ -25,8 +25,8 @@ import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 const MIN_GOSSIP_INTERVAL_MS = 100;
 
 /**
- * The time from the first heartbeat until gossip reaches every member. The malicious member waits this long before it
- * gossips forged records. It does not keep retrying them, so records that it sent earlier could be lost.
+ * After the node has enough links, gossip needs this long to reach every member. The node waits that long before it
+ * gossips forged records, because earlier ones could be lost.
  */
 const GOSSIP_WARM_UP_MS = 1_000;
 
@@ -45,11 +45,9 @@ export class MaliciousCore {
   #lieName: LieName | null = null;
   /** This count is above zero once the current lie has falsified a message or forged a record. */
   #forgeryCount = 0;
-  /**
-   * Whether the current lie is reactive: it falsifies only responses and relayed records, so it needs others' traffic.
-   */
+  /** Whether the current lie is reactive, which means that it can only falsify responses and relayed records. */
   #isReactiveLie = false;
-  /** Whether the lie is reactive and the node has enough links, so that only the other members' traffic is missing. */
+  /** True if a reactive lie is ready, and only waits for another member to send something. */
   #isWaitingForTraffic = false;
   /** The earliest time for the next round of forged records, on the monotonic clock. */
   #nextGossipAtMs = 0;
@@ -95,7 +93,7 @@ export class MaliciousCore {
   selectLie(lieName: LieName): void {
     const falsifications = LIES[lieName](this.#dependencies);
     this.#falsifier = new MessageFalsifier(falsifications);
-    // Only a lie that falsifies heartbeats (beacons) or forges records sends something without being prompted.
+    // A lie is active by itself only if it falsifies beacons (heartbeats) or forges records.
     this.#isReactiveLie =
       falsifications.falsifyBeacon === undefined && falsifications.forgeRecords === undefined;
     this.#isWaitingForTraffic = false;
@@ -135,7 +133,8 @@ export class MaliciousCore {
 
   /** Forges the next records of the current lie, and returns the effects that store and publish them. */
   #gossipForgedRecords(now: StepContext): readonly Effect[] {
-    // Tombstones (null values) are left out. The tests recompute the Merkle root from a listing, which omits them.
+    // Forged deletes (null values) are left out. The tests recompute the Merkle root from a listing of the keys, and
+    // deletes would be missing from that listing.
     const candidates = this.#falsifier.forgeRecords(this.#iterateKnownRecords());
     const forgedRecords = candidates.filter(({ value }) => value !== null);
     this.#countForgeries(forgedRecords.length);
@@ -166,8 +165,8 @@ export class MaliciousCore {
   }
 
   /**
-   * Feeds the forged records to the node's own core, as if another member had gossiped them. The reason is that a busy
-   * member drops gossip, and later fetches the records from another node. That works only if some node has stored them.
+   * Feeds the forged records to the node's own core, as if another member had gossiped them. A member that misses the
+   * gossip can then still fetch them from this node.
    *
    * Records with this node as their author are skipped. The core did not write them, and would conclude that another
    * process is using its identity.

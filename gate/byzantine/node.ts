@@ -1,13 +1,11 @@
 /**
- * A program that runs a malicious (Byzantine) member. It is the normal node, and takes part in the cluster over both
- * transports, but its outgoing messages are falsified. Each kind of falsification is called a lie, and
- * sim/lies/table.ts lists them.
+ * A program that runs a malicious (Byzantine) cluster member. It is the normal node, but its outgoing messages are
+ * falsified. Each kind of falsification is called a lie, and sim/lies/table.ts lists them.
  *
  *     AETHEL_LIES=covers,crowds AETHEL_LIE_MS=3000 node gate/byzantine/node.ts
  *
- * - `AETHEL_LIES` names the lies. The member starts with the first, and starts over after the last.
- * - `AETHEL_LIE_MS` is the interval at which the member moves on to the next lie. The member stays with a lie that it
- *   has not used yet. The exception is a lie that only reacts to other members' messages, which may never come.
+ * - `AETHEL_LIES` names the lies. The member uses one at a time, and starts over after the last.
+ * - `AETHEL_LIE_MS` is the interval at which the member tries to switch to the next lie.
  * - `AETHEL_LIE_LINKS` is the number of members that must be reachable over P2P before forged records are gossiped. The
  *   default is 1.
  *
@@ -48,6 +46,7 @@ function activateCurrentLie(): void {
   if (currentLie !== undefined) maliciousCore?.selectLie(currentLie);
 }
 
+/** Switches to the next lie, unless the current lie still needs more time to be exercised. */
 function advanceToNextLie(): void {
   if (maliciousCore === null || !maliciousCore.hasExercisedLie) return;
 
@@ -56,11 +55,12 @@ function advanceToNextLie(): void {
   activateCurrentLie();
 }
 
-// The edit makes the node call `globalThis.lieWith` as soon as it has created its protocol core.
+// `coreHookEdit` patches the node's source code as it is loaded. The patched node calls `globalThis.lieWith` as soon as
+// it has created its protocol core.
 Reflect.set(globalThis, 'lieWith', onCoreCreated);
 applyEditsOnLoad([coreHookEdit]);
 if (lieDurationMs > 0) setInterval(advanceToNextLie, lieDurationMs).unref();
 
-// This starts the node, and must come last because the edit applies only to later imports. The import uses a computed
-// URL because the gate must not depend statically on the node's internals.
+// This starts the node, and must come last because only later imports are patched. The URL is computed so that this
+// test code has no static dependency on node/main.ts.
 await import(new URL('../../node/main.ts', import.meta.url).href);

@@ -22,8 +22,8 @@ import { TRIAL_KEY_PREFIX } from './trial-keys.ts';
 export const REQUEST_KEY_PREFIX = `${TRIAL_KEY_PREFIX}requests/`;
 
 /**
- * The roles `read` and `write`, each with three scopes: all keys, only the keys of the generated requests, and only
- * unrelated keys. The scope is the key prefix after the colon.
+ * The roles `read` and `write`, each in three variants: for all keys, for the generated requests' keys, and for
+ * unrelated keys. A role such as `read:elsewhere/` applies only to the keys with the prefix after the colon.
  */
 const SCOPED_ROLES = ['read', 'write'].flatMap((role) => [
   role,
@@ -31,7 +31,7 @@ const SCOPED_ROLES = ['read', 'write'].flatMap((role) => [
   `${role}:elsewhere/`,
 ]);
 
-/** Each entry lists the roles of one API token, separated by spaces. */
+/** Each entry lists the roles of one API token, separated by spaces. `write operate` amounts to full rights. */
 const TOKEN_ROLES = ['write operate', 'operate', ...SCOPED_ROLES];
 
 /** The parts of a cluster's node that the operator needs. */
@@ -122,8 +122,8 @@ export class BankSetup {
     ids: readonly string[],
     recipients: readonly NodeHandle[],
   ): Promise<boolean> {
-    // The operator's certificates must have unique sequence numbers, which are computed from the time and the index
-    // `i`. Each call therefore uses a later time than the previous call.
+    // A certificate's sequence number must be unique, and is computed from the signing time and the index `i`. So each
+    // call uses a later time than the previous call.
     const signedAtMs = Math.max(Date.now(), this.#lastSignedAtMs + 1);
     this.#lastSignedAtMs = signedAtMs;
     const certificates = ids.map((id, i) => {
@@ -147,14 +147,14 @@ export class BankSetup {
   }
 
   async #runAdmissionPass(): Promise<void> {
-    // An idle queue calls this method synchronously, before `admitNewcomers` has assigned `#nextAdmissionPass`. This
-    // wait lets that assignment happen before the reset below. It also lets other nodes join this pass.
+    // An idle queue calls this method synchronously. Yield once, so that `admitNewcomers` assigns `#nextAdmissionPass`
+    // before it is reset below.
     await Promise.resolve();
     const candidates = [...this.#admissionCandidates];
     this.#admissionCandidates.clear();
     this.#nextAdmissionPass = null;
 
-    // While the cluster is starting, `admitInitialMembers` is responsible for the admissions.
+    // No id is known until `admitInitialMembers` has admitted the first nodes. Until then, there is nothing to do.
     if (this.#knownIds.size === 0) return;
 
     const runningNodes = candidates.filter(({ state }) => state === 'running');

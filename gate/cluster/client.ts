@@ -170,8 +170,8 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
       // `tryMs` limits one attempt, and `callMs` limits a whole call with its retries.
       tryMs: this.#timeoutMs,
       callMs: this.#timeoutMs,
-      // With sessions, the client would wait for a node that has the client's earlier writes. They are switched off,
-      // because a node must show a client its own writes even without that help.
+      // This switches off the client's sessions, which make reads wait for the client's own earlier writes. The gate
+      // checks that a node shows those writes without such help.
       sessionMs: 0,
       fetch: (input, init) => this.#fetchForPublicClient(input, init, options),
     });
@@ -188,8 +188,8 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
   }
 
   /**
-   * Returns the node's status once the node has loaded its state and serves its API, and null until then. The status is
-   * not validated, so that this works with every release. `slot` numbers the node's directory on a shared volume.
+   * Returns the node's status, or null if the node does not serve its API yet. The status is not validated, so that
+   * this works with every release. If nodes share a volume, `slot` is the number of this node's directory on it.
    */
   async fetchStatusIfServing(): Promise<{ readonly slot?: number | null } | null> {
     const response = await this.send({ path: '/api/lattice/p2p/status' }).catch(() => null);
@@ -269,7 +269,7 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
     return parseBackup(data);
   }
 
-  /** This uses node:http because `fetch` needs three times the CPU time, and the gate polls 100 times a second. */
+  /** Uses node:http, because `fetch` needs three times the CPU time and the gate polls 100 times a second. */
   async send(request: RawRequest): Promise<RawResponse> {
     const { path } = request;
     try {
@@ -326,9 +326,8 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
     try {
       const response = await fetch(this.#getUrl() + pathname + search + limitParameter, init);
 
-      // With the header `Aethel-Require`, the client requires a node that is in contact with other members. A node that
-      // is cut off from all of them responds with 503. That is only a notice and not a failure, because the node serves
-      // the request when the client sends it again without the header.
+      // The header `Aethel-Require` tells a node to respond with 503 if it is cut off from all other members. Such a
+      // response is not a failure, because the client then repeats the request without the header.
       const isCutOffNotice =
         response.headers.has('Aethel-Cut-Off') && new Headers(init?.headers).has('Aethel-Require');
       if (response.status >= 500 && !isCutOffNotice) onFailedAttempt?.(response.status);
@@ -394,8 +393,8 @@ function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['fetchBackup'
       if (part.type === 'records') {
         records.push(...part.records);
       } else if (part.type === 'anew') {
-        // `paths` has the hashes of the keys that changed while the backup was being written. The earlier records of
-        // these keys no longer count.
+        // An `anew` part discards the earlier records of the keys that changed while the backup was being written.
+        // `paths` holds the hashes of those keys.
         records = records.filter(({ key }) => !part.paths.includes(computeKeyPath(key)));
       } else if (part.type === 'end') {
         // A record may occur more than once. The map keeps one record for each id.

@@ -1,10 +1,9 @@
 /**
- * The interfaces of a cluster of our key-value nodes (a "lattice") under test. They extend the chaos lab's general
- * cluster types with what the gate needs to start the nodes and to talk to them. The gate is our suite of chaos
- * scenarios.
+ * The interfaces of a cluster of our key-value nodes under test. Such a cluster is called a lattice. The interfaces
+ * extend the general cluster types of our fault injection tool, and add what the tests need to start the nodes and to
+ * talk to them.
  *
- * This is the main file of the folder. Three backends implement these interfaces: ./containers/, ./processes/ and
- * ./simulated/. Read ./open.ts next for how a backend is started, and ./client.ts for the requests to a node.
+ * Three backends implement these interfaces: ./containers/, ./processes/ and ./simulated/.
  */
 import type { Cluster, ClusterNode, ClusterOptions } from 'aethel-chaos/plugin';
 import type { BankSetup } from './bank.ts';
@@ -83,7 +82,9 @@ export interface LatticePreparation {
     /** The smallest number of nodes that any one of the disk faults affects. */
     readonly minAffectedNodes: number;
   };
-  /** Whether additional members (see `GuestOptions`) will join. As containers, they need an image of their own. */
+  /**
+   * Whether guests will join, which are extra members with their own program. In containers, they need their own image.
+   */
   readonly needsGuests?: boolean;
   /** Whether the nodes must support failpoints, which are places in their code at which a fault can stop them. */
   readonly needsFailpoints?: boolean;

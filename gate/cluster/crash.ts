@@ -1,6 +1,6 @@
 /**
- * Decides from the exit status of a node's process whether the process crashed. The clusters use this to notice a node
- * that crashes while it is being stopped, which also counts as a failure.
+ * Decides from the exit status of a node's process whether the process crashed. The tests use this when they stop a
+ * node, because a crash during the shutdown is a failure too.
  */
 
 /**

@@ -34,11 +34,12 @@ export function deriveLungKeys(clusterKey: Buffer): { readonly http: Buffer; rea
 }
 
 /**
- * Creates the first message (`→ psk, e`) of the Noise handshake that opens an HTTP session between members. The message
- * consists of an ephemeral public key and the authentication tag of an empty payload.
+ * Creates the first message of the Noise handshake that opens an HTTP session between members. The message consists of
+ * an ephemeral public key and the authentication tag of an empty payload.
  */
 export function createFirstNoiseMessage(preSharedKey: Buffer): Buffer {
-  // The protocol name, padded with zeros, is both the initial chaining key and the initial handshake hash.
+  // Noise keeps two running values, the chaining key and the handshake hash. Both start as the zero-padded protocol
+  // name.
   const paddedProtocolName = Buffer.concat(
     [Buffer.from('Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b')],
     HASH_BYTES,

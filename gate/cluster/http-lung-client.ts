@@ -28,7 +28,7 @@ const AUTH_TAG_BYTES = 16;
 
 /** The requests of a session are numbered from 0, as 32-bit integers. */
 const FIRST_REQUEST_NUMBER = Buffer.alloc(4);
-/** The nonce is derived from the request's number. It is zero for a first request that fits into one encrypted part. */
+/** The nonce is derived from the request's number, so it is zero for the first request. */
 const FIRST_NONCE = Buffer.alloc(12);
 
 /** A decrypted message consists of the length of its head, the length of its body, the JSON head, and the body. */
@@ -71,8 +71,8 @@ export function requestRoot(options: SessionOptions): Promise<number | null> {
 }
 
 /**
- * Sends records to the node in the name of a member. The records must be few and small, because this client does not
- * split a request into several encrypted parts.
+ * Sends records to the node in the name of a member. The protocol requires a large request to be split, which this
+ * client cannot do. The records must therefore be few and small.
  *
  * @returns The status inside the encrypted response, or null if no encrypted response arrives.
  */
@@ -80,7 +80,7 @@ export function pushRecords(
   options: SessionOptions,
   records: readonly SignedRecord[],
 ): Promise<number | null> {
-  // `want` would list the records that this client requests in return.
+  // `want` is empty because this client requests no records in return.
   const body = encodeSyncRequest({ type: 'transfer', root: PLACEHOLDER_ROOT, want: [], records });
   return sendInNewSession(options, { method: 'POST', target: SYNC_PATH }, body);
 }

@@ -15,7 +15,8 @@ const DEFAULT_TIMEOUT_MS = 3_000;
 export const STARTUP_RESPONSE_LIMIT_MS = 20_000;
 
 /**
- * Test writes cycle through this many keys. That is enough keys for large values to fill the free space of any store.
+ * Test writes cycle through this many keys. With large values, that is enough to use up any space that is left in the
+ * node's database file.
  */
 const TEST_KEY_COUNT = 200;
 

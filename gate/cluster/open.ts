@@ -61,14 +61,12 @@ export function attachFaultInjector<C extends LatticeCluster>(cluster: C): C & I
   return Object.assign(cluster, createInjector(LATTICE_FAULTS, cluster));
 }
 
-/**
- * Returns the environment variables that switch on the nodes' test features, together with the caller's variables. With
- * `limitsSeed`, the nodes derive small page sizes, queues and timers from that seed. A failpoint is a place in a node's
- * code at which a fault can stop the node.
- */
+/** Returns the environment variables that switch on the nodes' test features, together with the caller's variables. */
 function createNodeEnvironment(options: OpenOptions): Readonly<Record<string, string>> {
   const testVariables: Record<string, string> = {};
+  // The nodes derive small page sizes, queues and timers from this seed.
   if (options.limitsSeed !== undefined) testVariables.AETHEL_TEST_LIMITS_SEED = String(options.limitsSeed);
+  // A failpoint is a place in a node's code at which a fault can stop the node.
   if (options.preparation?.needsFailpoints === true) testVariables.AETHEL_TEST_FAILPOINTS = 'true';
   return { ...testVariables, ...options.env };
 }

@@ -1,5 +1,5 @@
 /**
- * Decides from a node's status whether the node has all the P2P links that it should have. The gate uses this to wait
+ * Decides from a node's status whether the node has all the P2P links that it should have. The tests use this to wait
  * until a cluster is fully connected.
  */
 import type { StatusResponse } from '../../node/http/schemas.ts';

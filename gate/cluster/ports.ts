@@ -9,7 +9,7 @@ export const P2P_PORT = 9000;
 export const LATTICE_PORTS: Readonly<Record<string, number>> = { p2p: P2P_PORT, http: HTTP_PORT };
 
 /**
- * The roles of the ports on which a fault may find no traffic to affect. Nodes prefer the P2P transport. While it
- * works, they may send nothing to each other over HTTP for ten seconds.
+ * The roles of the ports that may be idle, so that a fault on them may drop no packets. While the P2P transport works,
+ * the nodes may send nothing to each other over HTTP for ten seconds.
  */
 export const IDLE_PORT_ROLES: readonly string[] = ['http'];

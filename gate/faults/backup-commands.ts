@@ -1,8 +1,6 @@
 /**
  * Defines two faults that run the node's own backup commands, as an operator does. `save-backup` runs `aethel backup`,
  * and `restore-backup` later replaces the node's store with that backup.
- *
- * The chaos lab's built-in fault `restore` copies files instead, so the node cannot notice that it was restored.
  */
 import { killFault, createFaultPerNode, extendFault, FaultError, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, Fault, FaultKind, NodesSpec } from 'aethel-chaos/plugin';

@@ -119,7 +119,7 @@ function distributeFailpoints(
   const keyChangePoints = points.filter(needsKeyChange);
   const otherPoints = points.filter((point) => !needsKeyChange(point));
 
-  // These nodes get only a failpoint of a key change. If that would leave no node for the rest, none is reserved.
+  // Each failpoint of a key change gets a reserved node. If no node would be left, the nodes are shared instead.
   const reservedNodeCount = keyChangePoints.length < nodeCount ? keyChangePoints.length : 0;
   const remainingNodeCount = nodeCount - reservedNodeCount;
   const computeNodeIndex = (pointIndex: number): number =>

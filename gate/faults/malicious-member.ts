@@ -2,8 +2,7 @@
  * Defines the fault `liar`, in which a malicious member joins the cluster. That member runs the node's real code, but
  * sends forged messages. Scenarios and logs call each kind of forgery a "lie" (see sim/lies/).
  *
- * The fault does not touch any honest node, so it does not excuse any misbehaviour of those nodes. Lifting (removing)
- * the fault stops the malicious member.
+ * The honest nodes must keep working normally during this fault. Removing the fault stops the malicious member.
  */
 import { z } from 'zod';
 import { StepFault } from 'aethel-chaos/plugin';
@@ -24,21 +23,21 @@ const fields = {
   eachMs: z.int().min(100).max(600_000).describe('how long each kind of forged message is sent'),
 };
 
-/** What the malicious member's log shows about the requested kinds of forgery. */
+/**
+ * What the malicious member's log shows about the requested kinds of forgery. The log says either that the member
+ * "tells the lie", or that it "waits to tell the lie" because no request has arrived whose response it could forge.
+ */
 interface ForgeryProgress {
-  /** The kinds of forgery that the member has sent at least once. */
+  /** The kinds that the member has sent at least once. */
   readonly sent: readonly string[];
-  /**
-   * The kinds of forgery that the log does not mention yet. Some kinds forge only responses, so the member may have to
-   * wait for a request. Such a kind is then neither `sent` nor `missing`.
-   */
+  /** The kinds that the log does not mention at all. A kind that is waiting is in neither list. */
   readonly missing: readonly string[];
 }
 
 const FIRST_FORGERY_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };
 /**
- * The timing of the wait for the remaining kinds of forgery. They may come later than planned, because the member
- * moves on to the next kind only when it has been able to send the current kind.
+ * The timing of the wait for the remaining kinds of forgery. They may come later than planned, because the member can
+ * be slow to move on to the next kind.
  */
 const REMAINING_FORGERIES_POLL_TIMING = { everyMs: 500, budgetMs: 20_000 };
 
@@ -46,6 +45,7 @@ export const maliciousMemberFault: FaultKind<InferSpec<typeof fields>, ManagedCl
   name: 'liar',
   label: 'lying member',
   fields,
+  // The fault has no direct effect on the honest nodes.
   effect: 'none',
   docs: {
     does: 'An extra node joins. It runs a malicious build.',
@@ -67,7 +67,7 @@ function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: Man
     const log = (await maliciousNode?.readLogs()) ?? '';
     return {
       sent: forgeryKinds.filter((kind) => log.includes(`[LIAR] tells the lie ${kind}\n`)),
-      // The shorter text also matches the line "waits to tell the lie …".
+      // This shorter text matches both "tells the lie" and "waits to tell the lie".
       missing: forgeryKinds.filter((kind) => !log.includes(` the lie ${kind}\n`)),
     };
   };

@@ -37,7 +37,8 @@ export const newKeyFault: FaultKind<FaultSpec, ManagedCluster> = {
   name: 'new-key',
   label: 'new cluster key',
   fields: {},
-  // This effect means that only the links which the fault names are cut. It names none, so all must keep working.
+  // A fault with the effect `links` may break only the links that it names. This fault names none, so the checkers
+  // require all links to keep working.
   effect: 'links',
   docs: {
     does: 'The commands `key add`, `key use` and `key remove` change the file that all nodes read.',
@@ -56,9 +57,8 @@ function createKeyChangeFault(cluster: ManagedCluster): StepFault {
   let earliestRemovalAt = 0;
 
   /**
-   * Checks that each running node accepts the new key, and responds to the old key with the expected status. A node
-   * that is down or frozen is skipped. It reads the key file when it runs again, and a later audit (../audit/) tests
-   * it.
+   * Checks that each running node accepts the new key, and responds to the old key with the expected status. Nodes that
+   * are down or frozen are skipped. The audit after the recovery (../audit/) tests them.
    */
   const checkKeys = async (expectedOldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
     const keys = keyChange;

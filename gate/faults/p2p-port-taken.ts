@@ -45,7 +45,6 @@ interface PortBlocker {
 function createPortTakenFault(node: ClusterNode, blocker: PortBlocker): StepFault {
   return new StepFault({
     name: 'p2p-port-taken',
-    // `means` describes the mechanism of the fault.
     means: `restart ${node.name} while another process holds its P2P port`,
     inject: async () => {
       await node.stop();
@@ -60,7 +59,6 @@ function createPortTakenFault(node: ClusterNode, blocker: PortBlocker): StepFaul
       const isBlocking = await blocker.isBlocking();
       return [{ claim: `${node.name}: another process holds its P2P port`, holds: isBlocking }];
     },
-    // `lift` removes the fault.
     lift: async () => {
       await blocker.release();
       // This call has an effect only if the node has exited.
@@ -91,7 +89,7 @@ function createLocalPortBlocker(port: number): PortBlocker {
 /**
  * Blocks the port of a node that runs in a container. The container gets a new network namespace at each start, so the
  * blocking process must start inside the container, before the node. The container is therefore recreated with an
- * entrypoint that starts that process first. After the fault, a marker file makes the entrypoint skip this.
+ * entrypoint that starts that process first. `release` creates a marker file, so that later starts leave the port free.
  */
 function createContainerPortBlocker(node: LatticeContainer): PortBlocker {
   const releaseMarkerFile = `/var/lib/aethel/port-released-${randomUUID()}`;

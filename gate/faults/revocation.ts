@@ -1,14 +1,17 @@
 /**
  * Defines the faults `revocation` and `extra-member`, which test that the cluster keeps out a member whose membership
- * the operator has revoked.
+ * the operator has revoked. A revocation has these steps:
  *
- * In a revocation, an extra member joins the cluster and is killed. The operator revokes the member while it is down.
- * The member then starts again with its old store. It never learns of the revocation, so only the other members can
- * keep it out. The audit (../audit/) tests that they do so after each recovery. The member runs until the audit that
- * follows the next revocation, or until the end of the run.
+ * - An extra member joins the cluster and is killed.
+ * - The operator revokes the member while it is down.
+ * - The member starts again with its old store. It never learns of the revocation, so only the other members can keep
+ *   it out.
  *
- * Neither fault touches any of the cluster's regular nodes, and lifting (removing) the faults changes nothing.
- * `getExclusions` returns the lists in which the faults and the audit keep track of the extra members.
+ * The audit (../audit/) checks that they do so whenever the cluster has recovered from a fault. The audit also stops a
+ * revoked member once a newer one exists. The faults and the audit share their lists of extra members through
+ * `getExclusions`.
+ *
+ * Neither fault touches the cluster's regular nodes, so there is nothing to undo when a fault is lifted.
  */
 import { z } from 'zod';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
@@ -30,8 +33,7 @@ import { explainUnmanagedCluster } from './managed-cluster.ts';
 /** A new member must first fetch the whole store. On a busy machine and with small page sizes, that took over 30 s. */
 const JOIN_POLL_TIMING = { everyMs: 250, budgetMs: 180_000 };
 /**
- * The timing of the wait for a change of membership to take effect. A revocation reaches connected members at once,
- * and their grace period for the revoked member ends soon afterwards.
+ * A change of membership reaches the connected members at once and takes effect soon afterwards, so this wait is short.
  */
 const MEMBERSHIP_CHANGE_POLL_TIMING = { everyMs: 100, budgetMs: 5_000 };
 const FIRST_WRITE_POLL_TIMING = { everyMs: 250, budgetMs: 15_000 };
@@ -45,9 +47,10 @@ const ProofRecords = z.object({ records: z.array(z.string()) });
 let extraMemberCount = 0;
 
 /**
- * Performs only the first half of a revocation, in which the extra member joins and is killed. A scenario uses this
- * before a partition that a revocation is to overlap. Partitions do not apply to an extra member, so a member that
- * joined during the partition would relay data between the two sides.
+ * Performs only the first step of a revocation, in which the extra member joins and is killed.
+ *
+ * A scenario that revokes a member during a partition uses this fault before the partition begins. Partitions do not
+ * apply to an extra member, so one that joined during the partition would relay data between the two sides.
  */
 export const extraMemberFault: FaultKind<FaultSpec, ManagedCluster> = {
   name: 'extra-member',
@@ -117,8 +120,8 @@ export async function isDroppedByAll(cluster: ManagedCluster, { identity }: Revo
 }
 
 /**
- * Starts the revoked member, and writes one key to the cluster and one key to the member. Both sides then have data
- * that could leak to the other side even before the next audit, which writes further keys.
+ * Starts the revoked member, and writes one key to the cluster and one key to the member. Each side then has data that
+ * must not leak to the other side.
  */
 export async function startRevokedMember(cluster: ManagedCluster, member: RevokedMember): Promise<void> {
   const { node } = member;
@@ -190,8 +193,8 @@ async function addExtraMember(cluster: ManagedCluster, checks: EvidenceCheck[]):
   const identity = createIdentityFromSeed(Buffer.from(encodedKeySeed, 'base64'));
   const member = { node, identity, records: [], isRetired: false };
 
-  // `cluster.bank` exists only in the hardened set-up (../cluster/bank.ts), in which a node can join only when the
-  // operator has admitted it.
+  // `cluster.bank` is null unless the cluster runs with the strict security settings of a bank. With those settings,
+  // the operator must admit each new node.
   await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
   const membershipChecks = await checkMembership(cluster, member);
   checks.push(...membershipChecks);
@@ -200,7 +203,7 @@ async function addExtraMember(cluster: ManagedCluster, checks: EvidenceCheck[]):
   return member;
 }
 
-/** Checks that everything that must fail after the revocation works before the revocation. */
+/** Checks that the extra node is a working member. Otherwise its exclusion after the revocation would prove nothing. */
 async function checkMembership(
   cluster: ManagedCluster,
   { node: extraNode, identity }: RevokedMember,
@@ -251,8 +254,8 @@ async function canReplicate(
 /**
  * Revokes the member, and returns whether the nodes have accepted the request.
  *
- * In the hardened set-up (../cluster/bank.ts), the revocation is signed with the operator's key, so one node can
- * forward it to the others. Without that key, the operator must send the revocation to each node.
+ * With the security settings of a bank, the operator signs the revocation, so one node can forward it to the others. An
+ * unsigned revocation must be sent to each node.
  */
 async function revokeMember(cluster: ManagedCluster, member: RevokedMember): Promise<boolean> {
   const memberId = member.identity.id;

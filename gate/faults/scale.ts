@@ -19,7 +19,8 @@ export const scaleFault: FaultKind<InferSpec<typeof fields>, ManagedCluster> = {
   label: 'scaling',
   fields,
   effect: 'stopped',
-  // Only the nodes that stop are affected. The list is empty if the cluster grows.
+  // The fault's `effect` applies only to these nodes, which are the nodes that stop. If the cluster grows, there are
+  // none.
   listAffectedNodes: ({ to: targetCount }, nodeNames) => nodeNames.slice(targetCount),
   docs: { does: 'New nodes start, or some nodes stop.', proof: 'The expected number of nodes respond.' },
   createExamples: ({ nodes }) => ({
@@ -38,6 +39,7 @@ function createScaleFault(targetCount: number, cluster: ManagedCluster): StepFau
 
   return new StepFault({
     name: 'scale',
+    // `means` is the description of the fault.
     means: `${targetCount} nodes instead of ${originalCount}: ${changeDescription}`,
     inject: async () => {
       for (let i = 0; i < addedNodeCount; i += 1) await cluster.grow();

@@ -1,7 +1,10 @@
 /**
  * Defines the checkers of the ledger, our sample payment system (see ledger/README.md). They use three sources from a
- * run's history: the responses that the ledger's clients received, the balances that its processes reported, and the
- * outcomes that its exports contain at the end of the run.
+ * run's history:
+ *
+ * - the responses that the ledger's clients received
+ * - the balances that the ledger's processes reported
+ * - the ledger's exports, which list all decided transfers at the end of the run
  *
  * The checkers share no code with the ledger, so they cannot share its bugs. They may be evaluated at any time during a
  * run, and not only at its end.
@@ -57,7 +60,7 @@ function createChecker(name: string, claim: string, check: (payments: PaymentHis
     name,
     claim,
     begin: (_nodes, getSharedState) => {
-      // The shared state receives every operation of the history, so the checker itself has nothing to collect.
+      // All checkers share one PaymentHistory, which receives every operation. `add` therefore has nothing to do.
       const payments = getSharedState(PaymentHistory);
       return { add: () => undefined, evaluate: () => check(payments) };
     },
@@ -176,9 +179,11 @@ function checkOneOutcomePerId(payments: PaymentHistory): Finding {
 }
 
 /**
- * Finds the calls that were wrongly refused with the outcome `id-reused`. Such a refusal is right only if the id
- * belongs to a different content. It is therefore wrong for the content that was decided. It is also wrong if every
- * content that was sent with the id was refused, because the id then belongs to none.
+ * Finds the calls that were wrongly refused with the outcome `id-reused`. That outcome claims that the id already
+ * belongs to a transfer with a different content. The claim is false in two cases:
+ *
+ * - The refused content is the content that the ledger has decided for this id.
+ * - Every content that was sent with this id was refused, so the id belongs to none of them.
  */
 function findWrongReuseRefusals({
   callsByContent,
@@ -267,7 +272,10 @@ function findForkedEntries(payments: PaymentHistory): readonly Violation[] {
   return violations;
 }
 
-/** Compares the ledger's exports with the history. The comparison needs exports that have passed the ledger's audit. */
+/**
+ * Compares the ledger's exports with the history. The ledger's own audit has verified the exports first. If that audit
+ * has failed, only its failure is reported.
+ */
 function checkExports(payments: PaymentHistory): readonly Violation[] {
   const auditResult = payments.audit?.value;
   if (auditResult === undefined) return [];

@@ -2,12 +2,11 @@
  * Implements the checker `in-time` for the ledger, our sample payment system (see ledger/README.md). Every payment has
  * a deadline. The ledger must not accept a payment after its deadline, and must not let it expire before.
  *
- * The check uses the clocks of the payers, which are the test clients that send the payments. The time in a receipt is
- * only what the ledger claims, so that time can reveal a violation but can never excuse one.
+ * The check relies on the clocks of the payers, which are the test clients that send the payments. The ledger also
+ * writes a time into each receipt. That time is checked too, but it is not trusted as proof that a payment was on time.
  *
- * A payment that was accepted in time may become final much later. The ledger decides payments by voting (Paxos), and a
- * vote that was cast in time still counts after the deadline. A payer cannot distinguish that from a slow response.
- * Such payments are therefore not violations, and are only counted.
+ * A payment that was accepted in time may be confirmed long after its deadline. Such late confirmations are counted,
+ * but they are not violations.
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Finding } from 'aethel-chaos/plugin';
@@ -95,7 +94,7 @@ function findProblem(observation: Observation, wasDecidedAfterDeadline: boolean)
   if (isExpired && receivedMs + MAX_CLOCK_SKEW_MS < deadlineMs)
     return 'was rejected as expired before its deadline had passed';
 
-  // If the receipt has no time, all comparisons with NaN are false, and so the time counts as implausible.
+  // `finalMs` is the time in the receipt. A missing time becomes NaN, which fails the plausibility check below.
   const receiptTimeMs = payment.finalMs ?? NaN;
   const isSettledWithLateReceipt = isSettled && receiptTimeMs > deadlineMs;
   const isExpiredWithTimelyReceipt = isExpired && receiptTimeMs <= deadlineMs;
@@ -132,8 +131,8 @@ function findDecidedAfterDeadline(observations: readonly Observation[]): Readonl
 
       for (const observation of entryObservations) {
         const isAfterDeadline = observation.deadlineMs + MAX_CLOCK_SKEW_MS < earliestCreationMs;
-        // If the response came before the entry can have existed, the chain has forked. The checker `money-kept`
-        // reports forks.
+        // A response cannot arrive before its entry exists. If it seems to, the site's chain has forked, which the
+        // checker `money-kept` reports.
         const isOnSameChain = earliestCreationMs <= observation.receivedMs;
         if (isAfterDeadline && isOnSameChain) lateObservations.add(observation);
       }

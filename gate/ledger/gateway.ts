@@ -1,7 +1,9 @@
 /**
  * Simulates a bank's payment gateway to one site of the ledger, our sample payment system (see ledger/README.md). The
  * gateway repeats each payment until one of the site's processes returns a final result, which is any outcome other
- * than `pending`. The run's history records all attempts of a payment as one call.
+ * than `pending`. The test run's history records all attempts of a payment as one call.
+ *
+ * A "steady" payment belongs to the test's background load, which is sent at a fixed rate.
  */
 import type { History } from 'aethel-chaos/plugin';
 import { toCallOutcome, PAY_CALL, type Payment, type Transfer } from './operations.ts';
@@ -23,7 +25,7 @@ const MIN_HEDGE_DELAY_MS = 300;
 
 /** The initial estimate is high, because a process that has just started is slow. */
 const INITIAL_LATENCY_MS = 500;
-/** Each new sample moves the average latency towards the sample, by their difference divided by this number. */
+/** Each new sample moves the average latency one fifth of the way towards that sample. */
 const LATENCY_SMOOTHING_DIVISOR = 5;
 
 /** How long a process may wait for the outcomes of a request before it responds with `pending`. */
@@ -38,9 +40,7 @@ export class Gateway {
   preferredProcess: LedgerProcess;
   readonly #history: History;
   readonly #pendingPayments = new Set<PendingPayment>();
-  /**
-   * The exponential moving average of the latency of steady payments, which are those that are sent at a fixed rate.
-   */
+  /** The exponential moving average of the latency of steady payments. */
   #averageLatencyMs = INITIAL_LATENCY_MS;
 
   /** @param processes All processes of the site. */
@@ -59,7 +59,7 @@ export class Gateway {
   /**
    * Sends the transfers in one request, and waits until each has a final result.
    *
-   * @param purpose Marks special payments in the history. `steady` marks the payments that are sent at a fixed rate.
+   * @param purpose Why the test makes these payments, for example `steady`. It is recorded in the history.
    * @param firstProcess The process that gets the first request.
    * @returns One result for each transfer. An outcome is `pending` only if `abandonPendingPayments` was called.
    */
@@ -77,8 +77,8 @@ export class Gateway {
     }
     for (const payment of batch) this.#pendingPayments.add(payment);
 
-    // Other payments may have to wait for money from another site, so only a slow steady payment shows that the
-    // process itself is slow.
+    // Only steady payments are hedged. Any other payment may be waiting for money from another site, so its delay does
+    // not mean that the process is slow.
     if (purpose === 'steady') void this.#sendWithHedging(firstProcess, batch);
     else void this.#sendBatch(firstProcess, batch);
 

@@ -30,9 +30,9 @@ export interface LedgerProcessOptions extends ProcessPlacement {
   readonly env: NodeJS.ProcessEnv;
   readonly logFile: string;
   /**
-   * Whether the process gets a low CPU priority. Each process is detached, and so has its own Unix session. Linux may
-   * give each session as much CPU time as all containers together. The four starting processes would then starve the
-   * nodes that they wait for.
+   * Whether the process gets a low CPU priority, so that it does not starve the nodes. Linux can share CPU time equally
+   * among Unix sessions. Each ledger process has its own session, and could get as much time as all containers
+   * together.
    */
   readonly hasLowPriority: boolean;
   /** Is called if the process exits without a call of `kill`. */
@@ -301,8 +301,7 @@ function toPaymentResult(response: z.infer<typeof TransferResponse>): PaymentRes
   if (!('receipt' in response)) return response;
 
   const { receipt } = response;
-  // If the payload is not a JSON object, `Object` wraps it in one. The sequence number then becomes NaN, and nothing is
-  // thrown.
+  // `Object` makes it safe to read a field even if the payload is not a JSON object. `entry` is then NaN.
   const signedEntry: Record<string, unknown> = Object(parseJsonOrText(receipt.payload));
   return {
     outcome: 'reason' in response ? response.reason : response.outcome,

@@ -21,10 +21,12 @@ export interface LedgerOptions {
   readonly cluster: {
     readonly nodes: readonly Pick<LatticeNode, 'name' | 'url'>[];
     readonly apiToken: string | null;
-    /** The hardened set-up, in which the nodes use TLS. `caCertificate` is their certificate authority, as PEM. */
+    /** Set if the nodes run in the hardened "bank" set-up, which uses TLS. The certificate is in PEM format. */
     readonly bank?: { readonly caCertificate: string } | null;
   };
-  /** The initial balance of each account in centavos, by the account's name. The sites get equal shares of it. */
+  /**
+   * The initial balance of each account in cents, by the account's name. Each balance is split equally among the sites.
+   */
   readonly initialBalances: Readonly<Record<string, number>>;
   /** The number of operations between two checkpoints. If it is omitted, the ledger uses its own default. */
   readonly checkpointEvery?: number;
@@ -49,7 +51,7 @@ interface CommandResult {
  * different port, whereas the proxy's port stays the same. And a partition of the nodes must affect the processes too.
  */
 interface NodeLink {
-  /** The process's home node, whose network connectivity the process shares. */
+  /** The node beside which the process runs. A partition that cuts off this node cuts off the process too. */
   readonly homeNodeName: string;
   readonly targetNodeName: string;
   readonly proxy: TcpProxy;
@@ -203,7 +205,7 @@ export class Ledger {
     const initArgs = ['init', '--sites', ...siteArgs, '--accounts', ...accountArgs];
     if (checkpointEvery !== undefined) initArgs.push('--checkpoint-every', String(checkpointEvery));
 
-    // Unlike the other commands, `init` takes the parent of the sites' directories.
+    // The subdirectory is '.', because `init` creates the sites' directories and so needs their parent.
     const { exitCode, output } = await this.runCommand([...initArgs, ...this.#nodeTokenArgs], '', '.');
     signal?.throwIfAborted();
     if (exitCode !== 0) throw new NodeStartError('the ledger', 'init failed', output);

@@ -45,14 +45,17 @@ interface HistorySources {
 
 /** A process of the ledger, with the periods in which a fault had disabled it. */
 interface ProcessAvailability {
-  /** The node beside the process. The process is cut off from the same nodes as this node. */
+  /** The node at whose location the process runs. A partition cuts off the process together with this node. */
   readonly homeNodeName: string;
   readonly downtimes: readonly TimeSpan[];
 }
 
 /** How long a site may keep a payer waiting. The goal is 1 s, and the checker allows three times as much. */
 const MAX_PAYMENT_DELAY_MS = 3_000;
-/** Even a healthy site pauses between two steady payments. The limit on a pause adds at least this much for that. */
+/**
+ * Even a healthy site pauses between two steady payments. The longest allowed pause is therefore `MAX_PAYMENT_DELAY_MS`
+ * plus the interval between those payments. A shorter interval is rounded up to this value.
+ */
 const MIN_PAYMENT_INTERVAL_MS = 1_000;
 /** The time that a site gets after it has regained its quorum. Its nodes catch up, and old connections time out. */
 const RECOVERY_GRACE_MS = 5_000;
@@ -93,8 +96,7 @@ function checkLiveness(sources: HistorySources): Finding {
 
   const failureCount = survivableFailureTimes.size;
   const detail = `${failureCount} faults occurred while a site kept its quorum; longest pause: ${longestPauseMs} ms`;
-  // A pass becomes inconclusive unless both conditions are met. The second refers to the end of the run, when clients
-  // try to spend the whole balance of an account.
+  // `requireCoverage` turns a pass into `unknown`, with the given message, if one of the conditions is false.
   return requireCoverage(
     createFinding(violations, detail, { failures: failureCount, pauseMs: longestPauseMs }),
     [
@@ -202,11 +204,11 @@ function hasQuorum(
     if (isDown) return false;
 
     const reachableVoters = voters.filter((voter) => !areFullyPartitioned(faults, homeNodeName, voter, time));
+    // The process has a quorum if one of those voters is connected to enough of the others to form a majority.
     return reachableVoters.some((voter) => {
       // The expected readers of a node are the other nodes that its writes reach, directly or through relays.
-      const connectedVoters = connectivity
-        .listExpectedReaders(voter)
-        .filter((other) => reachableVoters.includes(other));
+      const connectedNodes = connectivity.listExpectedReaders(voter);
+      const connectedVoters = connectedNodes.filter((other) => reachableVoters.includes(other));
       const groupSize = 1 + connectedVoters.length;
       return groupSize > witnessNames.length / 2;
     });
@@ -230,9 +232,10 @@ function listDowntimes({ name }: ProcessPlacement, payments: PaymentHistory): re
 }
 
 /**
- * Finds the payments that were rejected for lack of funds, although the site must have had the money. Each site starts
- * with an equal share of every account. If that share covers all payments that a payer has ever attempted, no site may
- * reject any of those payments.
+ * Finds the payments that were rejected for lack of funds, although the site must have had the money.
+ *
+ * Each account's initial balance is split equally among the sites. If one site's share would cover all payments from
+ * that account, including the rejected ones, no site can have lacked the money.
  */
 function findWrongRejections(payments: PaymentHistory): readonly Violation[] {
   const siteCount = listSites(payments).length;
@@ -240,7 +243,7 @@ function findWrongRejections(payments: PaymentHistory): readonly Violation[] {
   for (const [account, initialBalance] of payments.initialBalances)
     remainingShares.set(account, initialBalance / siteCount);
 
-  // The payments of a whole balance are left out, because they are sent after all other payments have their outcome.
+  // The final test spends the whole balance of an account. Its payments come last, so they cannot affect the others.
   const regularPayments = payments.decidedPayments.filter(({ purpose }) => purpose !== 'whole-balance');
   for (const { from: payer, amount } of regularPayments)
     remainingShares.set(payer, (remainingShares.get(payer) ?? 0) - amount);

@@ -1,10 +1,10 @@
 /**
  * Defines the operations that a run's history records for the ledger, our sample payment system (see ledger/README.md).
- * The payers write these operations, and the checkers read them. Histories are stored in files, so the names of the
- * fields must not change.
+ * The payers (the test's clients) write these operations, and the checkers read them. Histories are stored in files, so
+ * the names of the fields must not change.
  *
- * All amounts are centavos. Each site of the ledger holds a share of every account, and decides transfers by appending
- * numbered entries to its own hash chain.
+ * All amounts are in centavos (Brazilian cents). The ledger runs at several sites, and each site holds a share of every
+ * account's balance. A site settles or rejects a transfer by appending a numbered entry to its own hash chain.
  */
 import { z } from 'zod';
 import { defineCall, defineEvent } from 'aethel-chaos/plugin';
@@ -33,12 +33,14 @@ const PaymentRequestSchema = z.strictObject({
 });
 export type Transfer = Pick<z.infer<typeof PaymentRequestSchema>, keyof typeof TRANSFER_FIELDS>;
 
-/** The result of a payment. Only a settlement or a rejection has a receipt, from which the optional fields come. */
+/** The result of a payment. The optional fields are present only if the payment was settled or rejected. */
 const PaymentResultSchema = z.strictObject({
   /**
-   * The rejections are `no-funds`, `funds-unreachable` and `expired`. `id-reused` means that the id belongs to a
-   * different transfer. `archived` means that the site has forgotten the id. `pending` means that the outcome is
-   * unknown.
+   * - `settled`: The money was transferred.
+   * - `no-funds`, `funds-unreachable`, `expired`: The payment was rejected.
+   * - `id-reused`: The id belongs to a different transfer.
+   * - `archived`: The site has forgotten the id.
+   * - `pending`: The outcome is unknown.
    */
   outcome: z.enum([
     'settled',
@@ -104,7 +106,7 @@ export const LEDGER_EVENTS = {
     }),
   ),
 
-  /** A fault has disabled a process. The state `started` means that the process runs normally again. */
+  /** A fault has affected a process, or the process runs normally again (`started`). */
   process: defineEvent(
     'ledger',
     'process',

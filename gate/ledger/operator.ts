@@ -1,9 +1,9 @@
 /**
- * Performs the repair that the operator of the ledger, our sample payment system, must perform after a failure
- * according to ledger/README.md. Chaos tests perform no other repair.
+ * Acts as the operator of the ledger, our sample payment system, during chaos tests. The operator has one task, which
+ * ledger/README.md describes: replacing a witness that has lost its disk.
  *
- * Each site of the ledger has a few witnesses, which are the nodes that vote on its payments. The site knows each
- * witness by the node's peer id.
+ * Witnesses are the nodes that vote on payments. Each site of the ledger has a few witnesses, and knows each witness by
+ * the node's peer id.
  */
 import { z } from 'zod';
 import { LimitExceededError } from 'aethel-chaos/plugin';
@@ -20,8 +20,8 @@ const SitesResponse = z.object({
 });
 
 /**
- * The command that changes the witnesses is retried, because it may fail while the witnesses are still catching up.
- * The time limit is the same as for a recovery of the ledger.
+ * How often and for how long the command that changes the witnesses is retried. The command may fail while the
+ * witnesses are still catching up after a fault.
  */
 const CONFIGURE_RETRY_TIMING = { everyMs: 500, budgetMs: 45_000 };
 
@@ -45,7 +45,7 @@ export async function replaceWipedWitnesses(context: GateContext, ledger: Ledger
   }
 }
 
-/** Reconfigures the site of this process until the site has all these peer ids as its witnesses. */
+/** Runs the ledger's `configure` command until the site of `siteProcess` lists all `peerIds` as its witnesses. */
 async function ensureWitnesses(
   context: GateContext,
   ledger: Ledger,
@@ -89,7 +89,7 @@ async function ensureWitnesses(
     );
 }
 
-/** Fetches the peer ids of the witnesses of the process's site. Returns null if the process does not report them. */
+/** Fetches the peer ids of the site's current witnesses. Returns null if `siteProcess` does not report them. */
 async function fetchWitnessIds(siteProcess: LedgerProcess): Promise<readonly string[] | null> {
   const responseText = await siteProcess.sendRequest('/sites');
   const response = SitesResponse.safeParse(parseJsonOrText(responseText)).data;

@@ -1,6 +1,7 @@
 /**
- * Measures how long a failure interrupts the payments of the ledger, our sample payment system. Clients send "steady"
- * payments to each site at a fixed rate, and a pause is the time between two settlements of those payments at one site.
+ * Measures how long a failure interrupts the payments of the ledger, our sample payment system. Clients send payments
+ * to each site of the ledger at a fixed rate. These are called steady payments. A pause is the time between two
+ * consecutive settlements of steady payments at one site.
  */
 import { CallTracker, type Op } from 'aethel-chaos/plugin';
 import { parseTransferId, toPayment } from './operations.ts';
@@ -30,8 +31,8 @@ export class PauseTracker {
   }
 
   /**
-   * Splits the interval at each settlement of the site. The resulting pauses cover the whole interval, so even a
-   * healthy site has pauses that are as long as the time between two steady payments.
+   * Splits the interval from `from` to `to` at each settlement of the site, and returns the pieces. Even a healthy site
+   * therefore has many short pauses.
    */
   listPauses(site: string, from: number, to: number): readonly TimeSpan[] {
     const allTimes = this.#settlementTimesBySite.get(site) ?? [];

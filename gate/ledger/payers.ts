@@ -3,7 +3,8 @@
  * scenarios and the demo's web page both use these clients.
  *
  * The ledger has two sites with two processes each. Each site holds a share of every account, and decides transfers by
- * appending entries to its own hash chain. Old entries move to an archive on disk. All amounts are centavos.
+ * appending entries to its own hash chain. The entries are stored on the cluster's nodes, and later move to an archive
+ * on disk. All amounts are centavos. Every transfer has a deadline, which is part of its id.
  *
  * There are three kinds of traffic:
  *
@@ -66,9 +67,8 @@ const MIN_STEADY_AMOUNT = 100;
 const STEADY_AMOUNT_RANGE = 20_000;
 const WARM_UP_AMOUNT = 100;
 
-// The ledger signs a snapshot of its state (a checkpoint) after a number of operations. It can then archive old entries
-// and forget their transfer ids, but only once their deadlines have passed. The next two values are small, so that all
-// of this happens even in a run of one minute.
+// The ledger regularly takes a snapshot of its state, called a checkpoint. It then archives the entries whose deadlines
+// have passed. The next two values are small, so that this happens even in a run of one minute.
 const TIME_TO_DEADLINE_MS = 10_000;
 const OPERATIONS_PER_CHECKPOINT = 400;
 
@@ -77,7 +77,10 @@ const LATE_PAYMENT_PROBABILITY = 0.2;
 /** How long ago the deadline of such a payment has passed. */
 const LATE_PAYMENT_OVERDUE_MS = 2_000;
 
-/** The probability that a process gets one of the payments with which a cheater tries to overspend. */
+/**
+ * A cheater sends payments to several processes at once. This is the probability that a process gets one. The preferred
+ * process of a site is the one that normally gets the site's payments.
+ */
 const OVERSPEND_PROBABILITY = { preferredProcess: 0.6, otherProcess: 0.25 };
 /** An account can afford this fraction of its balance once, but not twice. */
 const OVER_HALF_FRACTION = 0.6;
@@ -128,10 +131,10 @@ export class Payers {
       (siteProcesses) => new Gateway(lab.history, siteProcesses as [LedgerProcess, ...LedgerProcess[]]),
     );
 
-    // Partitions of the nodes must apply to the ledger's processes too. `areFullyPartitioned` takes a point in time. At
-    // `Number.MAX_VALUE`, the active faults are exactly those that have begun and have not been removed yet.
+    // When two nodes are partitioned, the ledger's processes must be partitioned in the same way.
     const faultWindows = new FaultWindows();
     const arePartitionedNow = (nodeA: string, nodeB: string): boolean =>
+      // The last argument is the time to check. A time in the far future selects the faults that have not ended yet.
       areFullyPartitioned(faultWindows.all, nodeA, nodeB, Number.MAX_VALUE);
     lab.history.addListener((op) => {
       this.#clock.add(op);
@@ -301,7 +304,7 @@ export class Payers {
       // The argument 0 starts the loop without an initial delay.
       this.#retryLoops.startLoop(INTERVALS_MS.retry, 0, async () => gateway.retryPendingPayments());
 
-    // The process at index 0 goes last, because the gateway prefers it and sends the following payments to it.
+    // Each site has two processes. The loop ends with process 0, because that process gets the later payments.
     const content = { from: HONEST_ACCOUNTS[0], to: HONEST_ACCOUNTS[1], amount: WARM_UP_AMOUNT };
     for (const processIndex of [1, 0]) {
       for (const { site, processes } of this.gateways)
@@ -562,7 +565,7 @@ function canTakePayments(gateway: Gateway): boolean {
   return gateway.pendingTransfers.length < MAX_PENDING_TRANSFERS;
 }
 
-/** Returns whether a process serves requests and reaches all sites. A site that it cannot reach is marked `frozen`. */
+/** Returns whether a process serves requests and reaches all sites. `frozen` marks an unreachable site. */
 function isHealthy(report: AccountsReport): boolean {
   return report.status === 'serving' && report.sites.every((site) => !site.frozen);
 }

@@ -50,7 +50,7 @@ export class PaymentHistory {
   /** The result of the ledger's own audit of its exports, or null if the audit has not run yet. */
   audit: InferOp<typeof LEDGER_EVENTS.audit> | null = null;
 
-  /** Payments that never got a result, and payments of a whole balance that were not settled. */
+  /** Payments that never got a result, and failed attempts to spend an account's whole balance. */
   readonly unservedPaymentViolations: Violation[] = [];
   /** Reports in which an account's balance, or a site's share of that balance, was negative. */
   readonly negativeBalanceViolations: Violation[] = [];

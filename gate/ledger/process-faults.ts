@@ -1,7 +1,7 @@
 /**
- * Defines the faults that a scenario can inject into a process of the ledger, our sample payment system. Each process
- * is assigned to one node of the cluster, its home node (see ./layout.ts). A scenario's step selects the process by
- * naming that node. The fault is healed when the step ends.
+ * Defines the faults that a test scenario can inject into a process of the ledger, our sample payment system. Each
+ * ledger process is paired with one node of the key-value cluster (see ./layout.ts). A step of the scenario names a
+ * node, and the fault hits that node's ledger process. The fault is healed when the step ends.
  */
 import { z } from 'zod';
 import type { ScheduledAction, EvidenceCheck } from 'aethel-chaos/plugin';
@@ -19,7 +19,7 @@ interface ProcessFault {
   /**
    * Injects the fault.
    *
-   * @param payers Runs the ledger's processes and the clients that pay through them, and records the processes' states.
+   * @param payers The test harness that controls the ledger's processes and their paying clients.
    * @param fields The options that the step has given.
    * @returns The checks that prove that the fault took effect, or nothing if a successful call is proof enough.
    */
@@ -80,6 +80,8 @@ export const PROCESS_FAULTS = {
     unsupportedReason:
       process.platform === 'linux' ? null : 'only Linux can stop the writes of a running ledger process',
     async inject(_payers, target) {
+      // With a file size limit of 0, every write fails, as on a full disk. The result is the limit that is now in
+      // force.
       const limit = await target.limitFileSize(0);
       return [{ claim: `${target.name} may write files of up to ${limit} bytes`, holds: limit === '0' }];
     },

@@ -1,7 +1,8 @@
 /**
- * Defines the workload `ledger`, which tests our sample payment system (see ledger/README.md) under faults. Two sites
- * of the ledger run on the cluster's nodes, and clients pay at both sites. The workload runs only in scenarios that
- * list `ledger` among their claims.
+ * Defines the workload `ledger`, which tests our sample payment system (see ledger/README.md) under faults. The ledger
+ * runs at two sites, and clients pay at both.
+ *
+ * A scenario lists the guarantees that it checks as its "claims". This workload runs only if `ledger` is among them.
  *
  * This is the main file of the folder. Read ./layout.ts next for where the ledger runs, ./payers.ts for the clients,
  * and ./checkers.ts for what is checked.
@@ -37,7 +38,7 @@ import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
  */
 const FAULT_RECORDING_DELAY_MS = 1_000;
 
-/** The evidence for a fault includes the number of dropped packets, but the faults of a process drop none. */
+/** `createEvidence` requires a count of dropped packets. A fault in a ledger process drops none. */
 const NO_DROPPED_PACKETS = { count: 0, bytes: 0 };
 
 /** The state of the workload while the ledger is running. */
@@ -74,7 +75,7 @@ function createLedgerClients(
   program: string | undefined,
 ): WorkloadClients {
   const context = getOrCreateContext(lab, schedule);
-  // Each process of the ledger has a home node. A scenario's step selects the process by the name of that node.
+  // Each ledger process is assigned to one cluster node, its home node. A scenario selects the process by that node.
   const homeNodeNames = listHomeNodes(schedule);
   /** This is null while no ledger is running. */
   let session: LedgerSession | null = null;
@@ -86,7 +87,7 @@ function createLedgerClients(
 
     // The payers are the ledger's clients. Starting them also starts the ledger's processes.
     const payers = await Payers.start(context, { program, slowdown: context.pacer.pace.payersSlowdown });
-    // The gate samples the CPU time of the processes in this set.
+    // The CPU time of the processes in `sampledProcesses` is measured during the run.
     for (const ledgerProcess of payers.ledger.processes) context.sampledProcesses.add(ledgerProcess);
     session = { payers, recordPauses: startMeasuringPauses(context, payers) };
     // Wait until the cluster has replicated a few more writes from each of its members.
@@ -105,6 +106,7 @@ function createLedgerClients(
     beginChapter: (chapter) => startLedgerIfClaimed(chapter.claims),
     endChapter: () => stopLedger(true),
 
+    /** Looks up the process fault that a scenario's step names in `action`. Returns null if there is no such fault. */
     findAction({ action, nodes, fields }) {
       const fault = findProcessFault(action);
       if (fault === null) return null;
@@ -122,7 +124,7 @@ function createLedgerClients(
         const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.homeNode));
         try {
           for (const target of targets) {
-            // The result is undefined if the successful call is itself proof that the fault took effect.
+            // Some faults return checks that prove their effect. For the others, it is enough that `inject` succeeds.
             const checks = await fault.inject(payers, target, fields);
             if (checks !== undefined)
               lab.recordProof(`${action}: in effect`, createEvidence(checks, NO_DROPPED_PACKETS));

@@ -39,15 +39,15 @@ const IP_PROTOCOL_TCP = 6;
 /** IP and TCP state the lengths of their headers in words of this size. */
 const BYTES_PER_WORD = 4;
 
-/** The length of an encrypted HTTP body's prefix, which differs between any two messages. */
+/** The first bytes of an encrypted HTTP body are called its prefix. No two messages have the same prefix. */
 const MESSAGE_PREFIX_BYTES = 32;
 /** This many bytes after the prefix are compared between messages. */
 const CIPHERTEXT_SAMPLE_BYTES = 24;
 /** A sample with fewer bytes outside ASCII is taken for plain text, such as HTTP headers. */
 const MIN_NON_ASCII_BYTES = 8;
 /**
- * The first byte of a request that repeats the end of the encryption handshake (docs/reference/protocol.md). Such
- * requests share some bytes on purpose.
+ * A request with this first byte includes the last message of the encryption handshake (docs/reference/protocol.md).
+ * Several requests may repeat that message, so their equal bytes are not a flaw.
  */
 const HANDSHAKE_END_REQUEST_KIND = '\x02';
 

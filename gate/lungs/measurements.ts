@@ -83,8 +83,8 @@ export function measureHealedFault(context: GateContext, fault: MeasuredFault, h
     });
   }
 
-  // While every pair of nodes has one lung left, a write may stay invisible only for as long as the change to that lung
-  // takes. If both lungs are cut, there is no such limit to measure against.
+  // With one lung cut, writes are delayed only until the nodes have switched to the other lung. With both lungs cut,
+  // the delay has no limit, so it is not measured.
   const cutsOnlyOneLung = spec.kind === 'partition' && getAffectedLungs(spec) !== 'both';
   if (cutsOnlyOneLung) measureWriteVisibility(context, fault, healedAt);
 }
@@ -134,7 +134,7 @@ function measureFirstWritesOverHttp(context: GateContext, fault: MeasuredFault, 
       round: fault.id,
     });
 
-  // A fact's `seenAt` maps the name of a node to the time at which the fact became readable there.
+  // `context.facts` tracks the facts. A fact's `seenAt` has the time at which it became readable on each node.
   const factsAfterCut = context.facts.facts.filter(({ invokedAt }) => invokedAt > fault.completeAt);
   const outgoingFacts = factsAfterCut.filter((fact) => fact.node === nodeName);
   const outgoingArrivalTimes = outgoingFacts.flatMap((fact) => [...fact.seenAt.values()]);

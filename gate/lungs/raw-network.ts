@@ -47,8 +47,8 @@ const RESPONSE_TIMEOUT_SECONDS = 10;
 const TIMEOUT_EXIT_CODE = '124';
 
 /**
- * The test sends this unencrypted request at the end of each capture of a real node. If the capture contains the
- * request, then the capture is complete, and is able to reveal unencrypted text.
+ * The test sends this unencrypted request at the end of each capture of a real node. Finding it in the capture proves
+ * two things: the capture is complete, and unencrypted text would show up in it.
  */
 const CONTROL_REQUEST = 'GET /health?asked-in-the-open HTTP/1.0\r\n\r\n';
 

@@ -18,7 +18,7 @@ import type { Member } from '../member.ts';
 
 /** The functions that the caller must run in the later phases of a fault. */
 interface ReactionHooks {
-  /** The fault must stay active until this function has resolved. */
+  /** Called once the fault is active. The caller must not heal the fault before this has resolved. */
   onActive(): Promise<void>;
   onHealed(): Promise<void>;
 }
@@ -63,8 +63,8 @@ export class ReactionObserver {
   }
 
   /**
-   * Runs the given recovery together with the probes that belong to a recovery. It then captures the traffic of the
-   * node that was the last to return to P2P.
+   * Runs `recover`, and calls the probes' recovery hooks during and after it. Then captures the traffic of the node
+   * that was the last to return to P2P.
    */
   async observeRecovery(recover: () => Promise<void>): Promise<void> {
     const probes = [...this.#runningProbes];
@@ -84,8 +84,8 @@ export class ReactionObserver {
     const context = this.#context;
     await runOnAllProbes(probes, (probe) => probe.onActive?.());
 
-    // `holdMs` is the duration of the fault. A fault that is shorter than the time allowed for a failover to the other
-    // lung is meant to end before the nodes have reacted.
+    // `holdMs` is the duration of the fault. If it is shorter than the time allowed for switching lungs, the nodes need
+    // not react at all.
     if (injection.holdMs < BUDGETS_MS.failover) return;
     await waitForNodesToReact(context);
 
@@ -126,8 +126,8 @@ async function writeKeyBeforeFault(context: GateContext, member: Member, { spec 
   const isKillOfIsolatedNode = spec.kind === 'kill' && isIsolated;
   if (!isWipe && !isKillOfIsolatedNode) return;
 
-  // A write must survive a wipe only if other members have stored it too, which `w: 'majority'` demands. A "fact" is a
-  // key that is written only once.
+  // `writeFact` writes a key that is never overwritten. The key must survive a wipe only if other members have stored
+  // it too, so the write waits for a majority in that case.
   const pendingWrite = context.facts.writeFact(member, isWipe ? { w: 'majority' } : {});
 
   // On a node that is cut off, the write may never end: a correct node refuses a write to a majority, and the client

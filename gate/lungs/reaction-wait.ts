@@ -48,13 +48,13 @@ async function writeAndWaitForDelivery(context: GateContext, member: Member): Pr
   const connectivity = computeCurrentConnectivity(context);
   const readers = connectivity.listExpectedReaders(nodeName);
 
-  // A cut is a fault that blocks a lung between two nodes. The remaining path must carry values of any size, so a write
-  // that has to cross a cut gets the largest value. The label determines the value that is written (see ../keys.ts).
+  // A cut blocks one lung between two nodes. A write across a cut uses the largest possible value, to prove that the
+  // remaining path carries any size. The value is generated from the label, whose suffix selects that size.
   const crossesCut = readers.some((reader) => connectivity.isCut(nodeName, reader));
   const label = context.recorder.createLabel() + (crossesCut ? MAX_SIZE_VALUE_SUFFIX : '');
 
-  // Without readers there is no delivery to wait for. The write is still made if the node reaches no other node,
-  // because such a node must accept writes too. The fault then stays active until the node has responded.
+  // Without readers, the write is normally skipped. But a node that reaches no other node must still accept writes, so
+  // it gets the write anyway.
   const reachesNoNode = connectivity.findExpectedMode(nodeName) === 'NONE';
   const mustAcceptWriteAlone = reachesNoNode && !reachability.mayRefuseWrites(nodeName, history.now());
   if (readers.length === 0 && !mustAcceptWriteAlone) return;

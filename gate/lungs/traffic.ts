@@ -76,7 +76,7 @@ async function measureOnce(context: GateContext, member: Member): Promise<Traffi
   // The readers are the other nodes that the write must reach despite the active faults.
   const readerNames = connectivity.listExpectedReaders(nodeName);
   const readers = members.filter(({ node }) => readerNames.includes(node.name));
-  // The capture needs a node that is reachable over HTTP, to which it sends a request in plain text as a self-test.
+  // The capture tests itself by sending a plain-text request, so it needs a node that is reachable over HTTP.
   const httpPeer = readers.find(({ node }) => connectivity.isReachable(nodeName, node.name, 'http'));
   const statusBefore = await client.fetchStatus().catch(() => null);
   if (httpPeer === undefined || statusBefore === null || statusBefore.sync_mode === 'NONE') return null;

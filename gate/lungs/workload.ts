@@ -124,13 +124,13 @@ class LungClients implements WorkloadClients {
 
   /** Prepares for a fault that is about to be injected, and returns the callbacks for its later phases. */
   async watch(injection: Injection): Promise<FaultWatch> {
-    // A fault is measured only if it is alone, because the times of overlapping faults would mean nothing.
+    // `isAlone` returns whether no other fault overlaps this one. Only such faults are measured.
     const { id, spec, isAlone } = injection;
     const context = this.#context;
     const reactionHooks = await this.#reactionObserver.prepareForFault(injection, this.#claims);
 
-    // If the fault kills a node, this promise gives the time at which the other nodes have noticed the kill. The wait
-    // begins before the injection, because Docker may confirm the kill long after the nodes have noticed it.
+    // For a kill, this promise gives the time at which the other nodes have noticed it. The wait begins before the
+    // injection, because Docker may confirm a kill long after the nodes have noticed it.
     const pendingNoticeTime = isAlone() ? waitUntilKillIsNoticed(context, spec) : Promise.resolve(null);
     // This prevents an unhandled rejection before `onActive` awaits the promise.
     pendingNoticeTime.catch(() => undefined);
@@ -183,7 +183,7 @@ class LungClients implements WorkloadClients {
       waitForFactsOnAllNodes(context, newWrites),
     ]);
 
-    // `history.add` returns the time with which it has recorded the event.
+    // Mark the recovery in the run's history. `history.add` returns the time of the recorded mark.
     const recoveredAt = history.add(
       LAB_EVENTS.mark.createOp('recovered'),
       Math.max(allOnP2pAt, writesReplicatedAt),

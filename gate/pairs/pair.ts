@@ -1,12 +1,12 @@
 /**
- * Plans one round of a pair scenario (./scenarios.ts), in which two faults occur without a recovery between them.
+ * Plans one round of a test in which two faults occur without a recovery between them.
  *
  * The workload is the ledger, our sample payment application. The ledger has two sites. Each site has nodes of its own,
- * and one further node is shared by both sites. A site's own nodes and the shared node are the site's witnesses, which
- * vote on its payments.
+ * and one further node is shared by both sites. A site's own nodes and the shared node are the site's *witnesses*,
+ * which vote on its payments.
  *
- * A victim is the node that a fault hits. The second victim is always one of a site's own nodes. Another node of the
- * same site is called the neighbour.
+ * A *victim* is the node that a fault hits. The victim of the second fault is never the shared witness. Its *neighbour*
+ * is another node of the same site.
  */
 import type { PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
@@ -16,15 +16,14 @@ import { createLedgerSteps } from './state-faults.ts';
 import type { FaultTarget, StateFault } from './state-faults.ts';
 
 /**
- * The conditions of the cluster under which a pair of faults can occur.
+ * The conditions of the cluster under which a pair of faults can occur. A *cut* is a network partition.
  *
  * - `healthy`: Nothing happens apart from the two faults.
  * - `cut-off`: The neighbour runs, but cannot reach any other node during both faults.
- * - `minority`: The second victim and the shared witness are cut off from the other nodes, and decide payments alone.
- *   The victim then rejoins the other nodes while the shared witness stays cut off, so no node that the victim can
- *   reach has those payments.
- * - `stale`: The neighbour is down during both faults. After it returns, the neighbour and the second victim can reach
- *   only each other for a while. The victim must then recover with an outdated node as its only peer.
+ * - `minority`: The second victim and the shared witness are cut off together, and decide payments alone. Then the
+ *   victim rejoins the other nodes, but the shared witness does not. So none of the victim's peers has those payments.
+ * - `stale`: The neighbour is down during both faults, and misses payments. Afterwards, the second victim must recover
+ *   with that outdated neighbour as its only peer.
  */
 export const CIRCUMSTANCES = ['minority', 'stale', 'cut-off', 'healthy'] as const;
 type Circumstance = (typeof CIRCUMSTANCES)[number];
@@ -59,13 +58,13 @@ interface Timeline {
 }
 
 /**
- * The circumstance lasts this long before the first fault. A node that is cut off thus misses several payments, and so
- * does a backup that was taken to prepare a fault.
+ * The time from the start of the circumstance to the first fault. It is long enough for a separated node to miss
+ * several payments.
  */
 const LEAD_TIME_MS = 2_500;
 /**
- * For how long after the faults the second victim can reach only nodes that lack its latest records, by circumstance.
- * A victim that has lost its store needs part of this time to refill the store from its peers.
+ * How long the recovery cut lasts after the faults. A victim that has lost its data needs part of this time to fetch it
+ * from its peers.
  */
 const RECOVERY_CUT_MS = { stale: 5_000, minority: 10_000 };
 /** The gap between consecutive steps. It can be short, because a step always waits for the steps before it. */
@@ -100,8 +99,8 @@ export function planPair(
 }
 
 /**
- * Picks the victims so that no site loses the records of two witnesses. That would amount to losing the site, which
- * needs the operator's command `recover` and may lose money.
+ * Picks the victims so that at most one witness of each site loses its records. If two did, the site would need a
+ * manual recovery and could lose money.
  */
 function chooseRoles(
   { first, second }: FaultPair,
@@ -126,14 +125,14 @@ function chooseRoles(
 
 /** Places the second fault within the first fault if they can overlap, and otherwise right after the first fault. */
 function computeTimeline({ first, second }: FaultPair, { firstVictim, secondVictim }: NodeRoles): Timeline {
-  // `stops` names what a fault kills. The lab must verify that the first fault is still active, and cannot do so if the
-  // second fault has killed that machine's processes.
+  // `stops` names what a fault kills. The faults overlap only if the first one kills nothing and the second one leaves
+  // the first victim running. Otherwise the test could not verify that the first fault is still active.
   const canOverlap = first.stops === 'nothing' && second.stops !== 'cluster' && firstVictim !== secondVictim;
 
   const circumstanceStart = 2 * STEP_GAP_MS;
   const firstFaultStart = circumstanceStart + LEAD_TIME_MS;
-  // `holdMs` is a fault's minimum duration. The recovery cut and then the second fault begin halfway through the first
-  // fault, or just after its end.
+  // `holdMs` is a fault's minimum duration. If the faults overlap, the recovery cut begins halfway through the first
+  // fault. Otherwise it begins just after that fault. The second fault follows at once.
   const recoveryCutStart = firstFaultStart + (canOverlap ? first.holdMs / 2 : first.holdMs + STEP_GAP_MS);
   const secondFaultStart = recoveryCutStart + STEP_GAP_MS;
   const secondFaultEnd = secondFaultStart + second.holdMs;

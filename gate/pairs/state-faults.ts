@@ -15,7 +15,7 @@ import type { ProcessFaultName } from '../ledger/process-faults.ts';
 export interface FaultTarget {
   /** All nodes of the cluster. */
   readonly nodes: readonly string[];
-  /** The nodes that no other step keeps stopped. */
+  /** The nodes that are running, which excludes those that another step of the scenario has stopped. */
   readonly runningNodes: readonly string[];
   /** The node that the fault hits. */
   readonly victim: string;
@@ -117,11 +117,10 @@ export const STATE_FAULTS: readonly StateFault[] = [
     stops: 'nothing',
     losesRecords: false,
     createSteps(target) {
-      // The ledger's nodes are divided into sites, and a site's nodes are called its witnesses. All ledger processes of
-      // a site share one archive, as in compose/ledger.yml, so they all get a full disk.
-      const witnessesOfEachSite = Object.values(createLedgerLayout(target.nodes).witnesses);
-      const victimSiteNodes =
-        witnessesOfEachSite.find((witnesses) => witnesses.includes(target.victim)) ?? [];
+      // The ledger's nodes are divided into sites, and `witnesses` lists the nodes of each site. The ledger processes
+      // of a site share one archive, so a full disk hits all of them.
+      const nodesOfEachSite = Object.values(createLedgerLayout(target.nodes).witnesses);
+      const victimSiteNodes = nodesOfEachSite.find((siteNodes) => siteNodes.includes(target.victim)) ?? [];
       return [
         { spec: { kind: 'disk-full', nodes: [target.victim] } },
         ...createLedgerSteps('fill-ledger-disk', target, victimSiteNodes),

@@ -1,7 +1,7 @@
 /**
- * Defines the target (the system under test) of `npm run chaos:pairs`. It is our key-value cluster, the "lattice", but
- * its gate (the list of scenarios that must pass) consists of all pairs of faults. The option `--shard` runs only a
- * part of that list.
+ * Defines the target (the system under test) of `npm run chaos:pairs`. It is a copy of `LATTICE`, the target for our
+ * key-value cluster, with a different gate (the list of scenarios that must pass). This gate has one scenario for each
+ * pair of faults.
  */
 import type { Target } from 'aethel-chaos/plugin';
 import { LATTICE } from '../target.ts';
@@ -10,8 +10,8 @@ import { ALL_PAIR_SCENARIOS } from './scenarios.ts';
 export default {
   ...LATTICE,
   name: 'all-pairs',
-  // If this were true, the command `verify` would expect the results of the scenarios in `LATTICE.scenarios`. Those
-  // scenarios belong to the ordinary gate, and do not run here.
+  // A gate is fixed if it runs the scenarios that its target ships. The command `verify`, which checks an archive of
+  // results, then compares the archive with them. This target inherits `LATTICE.scenarios`, but runs other scenarios.
   hasFixedGate: false,
   // Unlike the ordinary gate, this gate searches the nodes' logs for the cause of a failure.
   omitsDiagnosis: false,

@@ -27,7 +27,7 @@ export type AccessRight = 'status' | 'operate' | `${'read' | 'write'}:${string}`
 
 /** These roles grant every right, because `write` includes `read`. */
 const FULL_ACCESS_ROLES = ['write', 'operate'];
-/** A node without tokens trusts requests from its own machine. This header marks a request as coming from elsewhere. */
+/** A node that has no tokens trusts requests from its own machine. This header makes a request look remote. */
 const REMOTE_CLIENT_HEADERS = { 'x-forwarded-for': '192.0.2.1' };
 
 /** Lists the authorised and unauthorised callers for a cluster. The first caller has every right. */
@@ -35,7 +35,7 @@ export function listCallers({
   apiToken,
   bank,
 }: Pick<LatticeCluster, 'apiToken' | 'bank'>): readonly Caller[] {
-  // `bank` holds the settings of the hardened configuration, if the cluster uses it. Even reads then need a token.
+  // `bank` is set if the cluster runs with the strict security settings of a bank. Even reads then need a token.
   const publicRoles = bank ? [] : ['read'];
   const validTokens = bank?.tokens ?? [{ token: apiToken, roles: FULL_ACCESS_ROLES }];
   // The wrong token differs from the valid token only in its last eight characters.
@@ -57,7 +57,10 @@ export function listCallers({
   return callers;
 }
 
-/** Lists all rights that a valid request needs. */
+/**
+ * Lists all rights that a valid request needs. `route` names the API operation, and `tag` names its group in the
+ * OpenAPI document.
+ */
 export function listRequiredRights({
   route,
   tag,
@@ -85,7 +88,7 @@ export function listRequiredRights({
 
   const writtenPrefix = body.includes(KEY_OUTSIDE_PREFIX) ? KEY_OUTSIDE_PREFIX : SAMPLE_PREFIX;
   const writeRight = `write:${writtenPrefix}` as const;
-  // The signed acknowledgements of a write also name other writes, so they need the right to read all keys.
+  // With `signatures=1`, the response also names other writes, so the caller must be allowed to read all keys.
   const requestsSignatures = query.get('signatures') === '1';
   return requestsSignatures ? [writeRight, 'read:'] : [writeRight];
 }

@@ -64,8 +64,8 @@ export class RequestPass {
    * Sends up to `maxCount` of the pending requests to one node. If the node is unavailable, the method returns early
    * and keeps the current request for later.
    *
-   * The requests of one call share a fixture, although a fault could destroy it. That is safe, because the requests
-   * follow each other without a pause. Such a fault would make a request fail, which ends the call.
+   * Consecutive requests share a fixture. An injected fault cannot destroy the fixture unnoticed, because it would also
+   * make a request fail, which ends this call.
    */
   async send(http: HttpCalls, maxCount: number, recordProbe: (probe: Probe) => void): Promise<void> {
     let fixture: Fixture | null = null;
@@ -200,7 +200,8 @@ function leaksData(responseBody: unknown, caller: Caller): boolean {
   const leaks = (secretText: string, protectedKey: string): boolean =>
     bodyText.includes(secretText) && !hasRight(caller, `read:${protectedKey}`);
 
-  // The keys of another workload begin with `FACT_PREFIX`, so that prefix is both the secret and the protected key.
+  // Another workload writes keys that begin with `FACT_PREFIX`. A response that contains this prefix reveals such a
+  // key.
   return leaks(SECRET_VALUE, SAMPLE_KEY) || leaks(FACT_PREFIX, FACT_PREFIX);
 }
 

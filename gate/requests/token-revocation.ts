@@ -27,8 +27,7 @@ interface EventStream {
 /** Creates a token, opens streams with it, and revokes it. A checker evaluates the recorded results afterwards. */
 export async function testTokenRevocation(context: GateContext, member: Member): Promise<void> {
   const { cluster, history } = context;
-  // A probe is one observation, with the `wanted` values and the `found` value. The checker `read-access` compares
-  // them.
+  // Each probe records a `wanted` and a `found` value. The checker `read-access` later compares them.
   const recordProbe = createProbeRecorder(context, member, 'read-access');
   const runTokenCommand = (...args: string[]): Promise<string> =>
     (cluster as ManagedCluster).runAdminCommand('token', ...args);

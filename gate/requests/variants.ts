@@ -31,7 +31,7 @@ export type Variant = readonly [description: string, value: unknown, isValid: bo
 /** TypeScript does not declare `JSON.rawJSON`, which makes `JSON.stringify` emit a text exactly as given. */
 type JsonWithRawText = JSON & { rawJSON(text: string): object };
 
-/** The prefix of the keys in generated requests. The sender replaces the zeros with the six digits of a unique id. */
+/** The prefix of the keys in generated requests. Before a request is sent, a unique id replaces the six zeros. */
 export const SAMPLE_PREFIX = `${REQUEST_KEY_PREFIX}000000/`;
 export const SAMPLE_KEY = `${SAMPLE_PREFIX}key`;
 /**
@@ -185,8 +185,8 @@ function* generateArrayVariants(
   { minItems, maxItems }: JsonSchema,
   itemSchema: JsonSchema,
 ): Generator<Variant> {
-  // An item of a batch is a write or a delete, and the delete is the last alternative in the schema. The long arrays
-  // delete keys that do not exist, so they do not fill the store.
+  // The long arrays consist of deletes, so that they do not fill the store. The schema of an item lists the delete as
+  // its last alternative.
   const deleteSchema = itemSchema.anyOf?.at(-1) ?? itemSchema;
   const createArray = (length: number): unknown[] =>
     Array.from({ length }, (_, i) => createItem(deleteSchema, `${SAMPLE_PREFIX}${i}`));
@@ -241,7 +241,7 @@ function createNumberRangeVariants({ minimum, maximum }: JsonSchema, fieldName: 
   const isExpiryField = ['ttl_ms', 'expires_at'].includes(fieldName);
   if (!isExpiryField) return variants;
 
-  // With the minimum, a value would expire at once, and change the node's state while the final state is being read.
+  // The minimum is left out. Such a value would expire at once, and change the node's state during the final checks.
   return variants.filter(([_description, value]) => value !== minimum);
 }
 
@@ -260,8 +260,8 @@ function createBoundaryVariants(
 ): readonly Variant[] {
   const createVariantsAtLimit = (limit: number, outwardStep: number): readonly Variant[] =>
     [limit, limit + outwardStep].map((number) => {
-      // This is not simply false for the second number. Adding 1 does not change a very large limit, so that number may
-      // still equal the limit.
+      // The second number is usually invalid. But adding 1 does not change a very large limit, so it may still be
+      // valid.
       const isValid = number === limit;
       return [`${descriptionPrefix} ${number}`, createValue(number), isValid];
     });

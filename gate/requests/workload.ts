@@ -1,7 +1,7 @@
 /**
  * Defines the workload `requests`, which tests the input validation and the access control of the node's HTTP API. It
- * sends requests that are generated from the OpenAPI document. It sends them slowly while faults are being injected,
- * and sends the remaining requests after the other clients have stopped.
+ * generates a fixed list of requests from the OpenAPI document. It sends them slowly while faults are being injected,
+ * and sends the rest at the end of the run.
  *
  * This is the main file of the folder. Read ./request-generator.ts next for the requests, ./callers.ts for who may send
  * them, and ./request-pass.ts for how the responses are classified.
@@ -53,7 +53,7 @@ export const requestsWorkload: TargetWorkload = {
 
 function createClients(context: GateContext): WorkloadClients {
   const { cluster, members, history, random, recorder, time, signal } = context;
-  // The pass holds all requests that the run must send, and tracks which of them are still pending.
+  // A `RequestPass` goes once through the list of requests, and tracks which of them are still pending.
   const requestPass = new RequestPass(listCallers(cluster), random);
   const loops = new LoopGroup(time);
 
@@ -77,10 +77,12 @@ function createClients(context: GateContext): WorkloadClients {
       loops.startLoop(BURST_INTERVAL_MS, 0, () => sendRequests(pickOne(members, random), REQUESTS_PER_BURST));
     },
     stop: () => loops.stop(),
+    // The test runner calls this method at the end of the run, after `stop`.
     async readFinal(isRunComplete) {
       if (isRunComplete) await poll(sendRemainingRequests, { ...FINAL_SEND_TIMING, time, signal });
 
-      // Requests without a response are recorded too, so that the checkers do not pass on incomplete results.
+      // Requests without a response are recorded too, so that the checkers do not pass on incomplete results. Each
+      // history entry needs a node, so these requests are attributed to the first node.
       const firstNodeName = members[0]?.node.name ?? '';
       for (const probe of requestPass.pendingProbes)
         history.add(LATTICE_EVENTS.probe.createOp(probe, firstNodeName));

@@ -3,7 +3,7 @@ import { defineScenario } from 'aethel-chaos/plugin';
 
 /** The number of CPU-bound processes ("hogs") in the whole cluster, however many nodes it has. */
 const TOTAL_HOG_COUNT = 40;
-/** The highest number that the fault `cpu-hog` accepts. */
+/** The limit of the fault `cpu-hog`, which starts these processes. */
 const MAX_HOGS_PER_NODE = 16;
 
 export const busyMachineScenario = defineScenario({

@@ -20,9 +20,9 @@ import { createRollingUpgradeScenario } from './rolling-upgrade.ts';
 const QUICK_GATE_NAMES = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
 
 /**
- * The gate's scenarios that share a cluster, by the name of that cluster. The scenarios of one cluster run one after
- * the other, and must have the same settings `setup` and `limits`. The cluster `bank` has the hardened configuration,
- * with TLS, tokens and an operator.
+ * Groups the scenarios that share a cluster, by the name of that cluster. The scenarios of a group run one after the
+ * other, and must need the same configuration. The cluster `bank` has the hardened configuration, with TLS, tokens and
+ * an operator.
  */
 const SCENARIO_NAMES_BY_CLUSTER = {
   default: [
@@ -54,7 +54,6 @@ const SCENARIO_NAMES_BY_CLUSTER = {
 /** The gate's scenarios, in the order in which they run. */
 export const GATE: readonly GateEntry[] = [
   { scenario: readShippedScenario('swarm'), backend: 'simulated' },
-  // This scenario runs only in the simulator. On real nodes, `pairsSampleScenario` below includes a clock jump.
   { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
   ...Object.entries(SCENARIO_NAMES_BY_CLUSTER).flatMap(([cluster, scenarioNames]) =>
     scenarioNames.map((name) => ({
@@ -63,8 +62,8 @@ export const GATE: readonly GateEntry[] = [
       isInQuickGate: QUICK_GATE_NAMES.has(name),
     })),
   ),
-  // These scenarios run the ledger, our sample payment application, and each gets a new cluster. They need all the CPU
-  // time of two cores. A shared cluster would take some of it, because earlier scenarios leave processes running.
+  // These scenarios run the ledger, our sample payment application, which needs all the CPU time of two cores. Each
+  // gets a new cluster, because earlier scenarios leave busy processes behind in a shared one.
   { scenario: ledgerSampleScenario },
   { scenario: pairsSampleScenario },
 ];

@@ -24,11 +24,11 @@ import { createLedgerLayout, MIN_LEDGER_NODES, separateSiteNodes } from '../ledg
 type Failure = StepBody & Pick<PlannedStep, 'holdMs'>;
 
 /**
- * The default duration of a failure. It exceeds both the longest allowed pause in payments, and the time that a site
- * needs to notice that the other site is unreachable.
+ * The default duration of a failure. It is longer than payments may pause, so a site cannot just wait for it to end. It
+ * is also long enough for a site to notice that the other site is unreachable.
  */
 const FAILURE_DURATION_MS = 5_000;
-/** The duration of a failure after which the nodes start again at once. */
+/** The duration of a restart or a power loss, after which the nodes start again almost at once. */
 const RESTART_DURATION_MS = 100;
 
 /** These scenarios focus on the ledger, so the clients that use the key-value store directly are slower than usual. */
@@ -56,7 +56,7 @@ export const ledgerSampleScenario = defineScenario({
     'clients overspend and reuse payment ids during a sample of ' +
     'single failures: both sites keep settling payments',
   claims: { ledger: true },
-  // 'bank' is the hardened set-up (../cluster/bank.ts).
+  // The set-up 'bank' is the hardened configuration of the cluster (see ../cluster/bank.ts).
   settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
   planSteps(context) {
     const categories = Object.values(createFailuresByCategory(context));
@@ -78,7 +78,7 @@ export const ledgerRandomScenario = defineScenario({
 export function createCut(nodes: readonly string[], isolatedNodes: readonly string[]): StepBody {
   const otherNodes = nodes.filter((node) => !isolatedNodes.includes(node));
   const dropRules = splitNodes(nodes, [isolatedNodes, otherNodes]);
-  // `grudges` is the stored name of the drop rules, by which one node drops the packets of another.
+  // `grudges` lists, for each node, the nodes whose packets it drops.
   return { spec: { kind: 'partition', grudges: dropRules, isolated: isolatedNodes, how: 'drop' } };
 }
 
@@ -91,23 +91,27 @@ export function requireLedgerNodes({ layout }: PlanContext): void {
 }
 
 /**
- * Plans rounds of random faults, and directs some of the rounds at the ledger. Every second round also kills or freezes
- * ledger processes. In every fourth round, the failure of a whole site replaces the random faults.
+ * Plans rounds of random faults, and directs some of the rounds at the ledger. The rounds are counted from 0:
+ *
+ * - Rounds 0, 4, 8, … have the failure of a whole site instead of the random faults, plus a failure of ledger
+ *   processes.
+ * - Rounds 2, 6, 10, … have the random faults, plus a failure of ledger processes.
+ * - Odd rounds have only the random faults.
  */
 function planRandomRounds(context: PlanContext): readonly PlannedStep[] {
   const failures = createFailuresByCategory(context);
   const randomSteps = generateRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);
   const stepsByRound = Map.groupBy(randomSteps, ({ round }) => round);
 
-  return [...stepsByRound.values()].flatMap((roundSteps, i): readonly PlannedStep[] => {
-    // The failures are picked even if this round does not use them. Skipping that would change what a seed produces.
+  return [...stepsByRound.values()].flatMap((roundSteps, roundIndex): readonly PlannedStep[] => {
+    // Every round picks failures, even an odd one. Drawing fewer random numbers would change the plans of known seeds.
     const { processFailure, siteFailure } = pickLedgerFailures(context, failures);
-    if (i % 2 === 1) return roundSteps;
+    if (roundIndex % 2 === 1) return roundSteps;
 
     // The added failures take their timing from the round's first step. No round is empty, so the fallback only
     // satisfies the type checker.
     const { round, at: startMs, holdMs } = roundSteps[0] ?? { round: undefined, at: 0, holdMs: 0 };
-    const nodeSteps = i % 4 === 0 ? [{ ...siteFailure, round, at: startMs }] : roundSteps;
+    const nodeSteps = roundIndex % 4 === 0 ? [{ ...siteFailure, round, at: startMs }] : roundSteps;
     const processStep = { ...processFailure, round, at: startMs + 500, holdMs: Math.round(holdMs / 2) };
     return [...nodeSteps, processStep];
   });

@@ -10,8 +10,9 @@ export const randomFaultsScenario = defineScenario({
   isRandom: true,
   description: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
   settings: {
-    // The pace of the test clients at each node. `facts` are single writes of new keys, and `bulk` writes batches of
-    // `size` new keys. With five nodes, a run of twenty minutes creates tens of thousands of keys.
+    // The pace of the test clients at each node. The workload `facts` writes one new key at a time, and the workload
+    // `bulk` writes batches of `size` new keys. With five nodes, a run of twenty minutes creates tens of thousands of
+    // keys.
     clients: {
       facts: { writeEveryMs: 500, readEveryMs: 100 },
       bulk: { everyMs: 1_000, size: 2 },

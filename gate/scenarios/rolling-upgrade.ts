@@ -1,20 +1,20 @@
 /**
  * Defines a scenario that starts the cluster from a Docker image of another version, and then upgrades one node at a
- * time. Its steps correspond to those of the scenario `rolling-restart`.
+ * time.
  */
 import { ScenarioUnsupportedError, defineScenario, UsageError } from 'aethel-chaos/plugin';
 import type { Scenario } from 'aethel-chaos/plugin';
 
 const FIRST_UPGRADE_AT_MS = 2_000;
 const UPGRADE_INTERVAL_MS = 6_000;
-/** How long each upgrade counts as an active fault. The node keeps the new image afterwards. */
+/** The lab treats each upgrade as a fault that lasts this long. The node keeps the new image afterwards. */
 const UPGRADE_HOLD_MS = 500;
 
 /**
  * Creates the scenario.
  *
- * @param oldImage The image from which the nodes start, which the user names with `--var from=IMAGE`. With null, the
- *   scenario can check and replay a recorded run, but cannot plan a new run.
+ * @param oldImage The image from which the nodes start. The user names it with `--var from=IMAGE`. It may be null if
+ *   the scenario is only used to check or replay a recorded run.
  */
 export function createRollingUpgradeScenario(oldImage: string | null): Scenario {
   const scenario = defineScenario({

@@ -113,7 +113,7 @@ export const STORE_CALLS = {
       openedAt: Timestamp,
     },
     output: {
-      /** The changes since `liveAt`, followed by the value of each of the `keys` in the client's local copy. */
+      /** Every change since `liveAt`. After them come the final values of `keys` in the client's local copy. */
       events: createKeyedListSchema(ValueLabel),
       /** The time from which `events` includes every change. */
       liveAt: Timestamp,
@@ -140,7 +140,7 @@ function defineStoreCall<Input extends z.ZodRawShape, Output extends z.ZodRawSha
   { input, output }: { readonly input: Input; readonly output: Output },
 ) {
   return defineCall(`store.${name}`, {
-    // `caller` names the client if it used other credentials than the gate's main token.
+    // `caller` names the client if it did not use the default credentials.
     input: z.strictObject({ ...input, caller: ShortText.optional() }),
     output: z.strictObject({ ...RetryInfo.shape, ...output }),
     failure: CallFailure,

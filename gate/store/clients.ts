@@ -6,8 +6,8 @@
  * - A client that watches the generator's keys for changes (./watch.ts).
  * - Scripted sequences of calls (./scripts.ts), which are started in rotation.
  *
- * The clients run from the time the cluster is stable until the end of the run, regardless of faults. A script that
- * hangs does not block the other scripts. It only skips its own turns, so the load drops when the machine is slow.
+ * The clients start when the cluster is stable, and keep running during faults. If a script is still running when its
+ * next turn comes, that turn is skipped. A slow script therefore neither piles up nor blocks the other scripts.
  */
 import { waitForAll } from '../util/errors.ts';
 import { OperationGenerator } from './generator.ts';
@@ -29,6 +29,7 @@ const WARM_UP_RETRY_DELAY_MS = 50;
 
 export class StoreClients {
   readonly #dependencies: ClientDependencies;
+  /** The clients that write each key only once. */
   readonly #facts: UniqueFacts;
   readonly #loops: LoopGroup;
   readonly #stopController = new AbortController();
@@ -53,8 +54,7 @@ export class StoreClients {
    * checker reports what was not tested.
    */
   async start(): Promise<void> {
-    // The pacer slows the clients down while the machine is overloaded. Its `pace` holds the scenario's settings for
-    // them.
+    // The pacer slows the clients down while the machine is overloaded. `pacer.pace` holds the configured load.
     const { pacer } = this.#dependencies;
     const bulkSettings = pacer.pace.bulk;
 
@@ -63,7 +63,7 @@ export class StoreClients {
     // The argument 0 starts the loop without an initial delay.
     this.#loops.startLoop(getOperationIntervalMs, 0, async () => this.#generator.startNextCalls());
 
-    // A round of the watch client runs as a script. `WATCH_PREFIX` serves as that script's name.
+    // The watch client is wrapped in a script. Each script is named after its key prefix, which here is `WATCH_PREFIX`.
     const watchScript: Script = (session) => this.#watcher.runRound(session);
     const scriptWarmUps = Object.entries(SCRIPTS).map(([name, script]) => this.#warmUp(name, script));
     const watchWarmUp = this.#warmUp(WATCH_PREFIX, watchScript);

@@ -23,22 +23,22 @@ import type { FinalEntry } from '../observations.ts';
 /** The number of entries on a page, both in a node's listing and in the history. */
 const ENTRIES_PER_PAGE = 1_000;
 /**
- * The checkers (./model/key.ts) tolerate a value that expires somewhat late. This time limit exceeds their tolerance.
+ * The wait for values to expire. It is longer than the delay that the checkers allow for an expiry (./model/key.ts).
  */
 const EXPIRY_POLL_TIMING = { everyMs: 400, budgetMs: 15_000 };
 /** A value with at least this time-to-live is meant to outlive the run. */
 const MIN_LONG_TTL_MS = 60_000;
 /**
- * A read is repeated if the root changes meanwhile. Even without writes, the root can change every ten seconds, when
- * the node purges old tombstones.
+ * A read is repeated if the node's Merkle root changes during the read. That can happen even without writes, because
+ * the node purges old tombstones every ten seconds.
  */
 const MAX_READ_ATTEMPTS = 5;
 
-/** The results of a node's listings and of its other summaries of the state. */
+/** What a node reports about its state through its listing, count and root endpoints. */
 interface Listing {
   /** The listed entries by key. A key has two entries if the listing wrongly repeated it. */
   readonly entriesByKey: ReadonlyMap<string, FinalEntry['listed']>;
-  /** The number of keys according to the listing of keys, and according to the node's own count. */
+  /** Two counts of the keys: the length of the list of keys, and the result of the node's count endpoint. */
   readonly keyCounts: readonly number[];
   /** The Merkle roots that the node's endpoints reported after the listing. */
   readonly reportedRoots: readonly string[];
@@ -93,7 +93,8 @@ export async function recordFinalState(
     history.add(LATTICE_EVENTS.entries.createOp(entries, node.name));
   }
 
-  // `root` and `size` (the number of keys) come from the backup. The checkers compare them with `told` and `counts`.
+  // The checkers compare the backup's `root` with the reported roots (`told`), and the backup's number of keys (`size`)
+  // with `counts`.
   const summary = {
     root: backup.root,
     size: backup.size,
@@ -116,9 +117,10 @@ function hasShortTtl({ expiresAt = Infinity, stamp: timestamp }: SignedRecord): 
 }
 
 /**
- * Fetches a backup and a listing that show the same state, if possible. Taking a backup changes the state, because the
- * node stores a log entry about it. The backup may or may not include that entry, so it is compared first with the
- * listing before it, and then with a new listing.
+ * Fetches a backup and a listing that show the same state, if possible.
+ *
+ * Taking a backup changes the state, because the node stores a log entry about the backup. A backup without that entry
+ * matches the previous listing. A backup with that entry needs a new listing.
  */
 async function fetchState(client: NodeClient) {
   let listing = await fetchListing(client);

@@ -5,9 +5,11 @@
  * value and the credentials are picked independently, so that every combination occurs. The generator neither waits for
  * responses nor checks them. The checkers in ./model/ evaluate the recorded calls afterwards.
  *
- * Keys come in pairs, which a batch or a delete by prefix writes together. After a few writes, a pair is retired and is
- * only read from then on. With few writes per key, the checkers can tell more precisely which reads are wrong. Retiring
- * also leaves keys in the final state whose last write happened during a fault.
+ * Keys come in pairs, so that a batch or a delete by prefix has two keys to change. After a few writes, a pair is
+ * retired, which means that it is only read from then on. Retiring has two benefits:
+ *
+ * - With few writes per key, the checkers can tell more precisely which reads are wrong.
+ * - The final state contains keys whose last write happened during a fault.
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/traffic
  */
@@ -58,7 +60,7 @@ const CHOICES = {
   ttl: [[78, null], [12, 'short'], [10, 'long']],
   /** The history records a short label instead of each value. The label's suffix selects the kind of value. */
   labelSuffix: [[60, ''], [30, NUMBER_SEPARATOR], [9, LARGE_VALUE_SUFFIX], [1, MAX_SIZE_VALUE_SUFFIX]],
-  /** Whether the call uses other credentials than the gate's main token. Those may lack the right to make the call. */
+  /** Whether the call uses other credentials than the usual token. They may lack the right to make the call. */
   usesOtherCaller: [[90, false], [10, true]],
   /** Whether a read goes to a random pair, which may be retired, instead of the chosen hot pair. */
   readsAnyPair: [[85, false], [15, true]],
@@ -151,7 +153,7 @@ export class OperationGenerator {
 
   /** If the caller lacks the right for its call, records whether the node refused the call, as the node must. */
   #recordUnauthorisedCall({ node, caller }: OtherCaller, action: 'read' | 'write', result: unknown): void {
-    // A call that did not succeed has the result `fail` if it certainly had no effect, and otherwise `info`.
+    // A call that did not succeed returns `fail` if it certainly had no effect, or `info` if that is unknown.
     const isOutcomeUnknown = result === 'info';
     if (hasRight(caller, `${action}:${HOT_PREFIX}`) || isOutcomeUnknown) return;
 

@@ -42,8 +42,8 @@ export interface AcknowledgedPut {
 }
 
 /**
- * The outcome of a call that did not succeed, in the terms of Jepsen. `fail` means that the call certainly had no
- * effect. `info` means that it is unknown whether the call had an effect.
+ * The outcome of a call that did not succeed. `fail` means that the call certainly had no effect. `info` means that its
+ * effect is unknown. The names come from the testing tool Jepsen.
  */
 export type UnsuccessfulOutcome = 'fail' | 'info';
 
@@ -103,8 +103,8 @@ export class CallRecorder {
     const invokedAt = this.#history.now();
     const input = { key, value: label, ...toHistoryFields(options) };
 
-    // The caller needs the version, but the history does not. Whatever the callback returns is recorded, so the
-    // callback passes the version out through this variable.
+    // The callback's result is recorded in the history, which does not need the version. The version therefore leaves
+    // the callback through this variable.
     let version = '';
     const result = await this.recordCall(member, STORE_CALLS.write, input, async ({ store }) => {
       const response = await store.put(key, createValueFromLabel(label), toClientOptions(options));
@@ -203,8 +203,9 @@ export class CallRecorder {
     this.#idleClients.set(member, idleClients);
     const client = idleClients.pop() ?? this.#createClient(member);
 
-    // As in Jepsen's histories, `f` is the name of the called function and `value` is its input.
+    // An `OtherCaller` uses another API token than the main client, so the history records its name.
     const callerField = 'caller' in member ? { caller: member.caller.name } : {};
+    // `f` is the name of the called function, and `value` is its input.
     const call = this.#history.invoke({
       f: callType.f,
       value: { ...input, ...callerField },
@@ -262,8 +263,8 @@ function classifyError(error: LatticeError | NodeUnreachableError): {
 } {
   if (!(error instanceof LatticeError)) return { outcome: 'fail', status: 0 };
 
-  // The node reports `accepted` if it has made the write despite the error, for example without enough
-  // acknowledgements.
+  // `accepted` means that the node has stored the write despite the error. This happens, for example, if too few other
+  // nodes have acknowledged the write.
   const wasAccepted = Reflect.get(error.problem, 'accepted') === true;
   const mayHaveTakenEffect = error instanceof UnknownOutcomeError || wasAccepted;
   return { outcome: mayHaveTakenEffect ? 'info' : 'fail', status: error.status };

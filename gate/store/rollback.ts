@@ -1,7 +1,7 @@
 /**
- * Implements a scenario action that tests a rollback, in which an operator takes a backup and later restores the whole
- * cluster to that backup. The action uses the real `aethel` command line. It tests part of the guarantee that stored
- * data is not lost (P9 in docs/DESIGN.md).
+ * Tests a rollback, in which an operator takes a backup and later restores the whole cluster to that backup. The test
+ * uses the real `aethel` command line. It records each result as a "probe", with the acceptable values (`wanted`) and
+ * the actual value (`found`). A checker compares them after the run.
  *
  * A key can be absent, or have a value with or without an expiry time. For every pair of such states, one test key has
  * the first state at the time of the backup and the second state at the time of the restore.
@@ -96,8 +96,7 @@ async function writeEntries(
   const request = { method: 'POST', body: JSON.stringify({ entries }) };
   const { status } = await sendProbeRequest(context, member, '/api/lattice/state', request);
 
-  // A probe records the acceptable values (`wanted`) and the actual value (`found`) for the checker. `isControl` marks
-  // this write as a mere preparation. If it fails, the test is inconclusive instead of failed.
+  // `isControl` marks this write as a mere preparation. If it fails, the test is inconclusive instead of failed.
   const recordProbe = createProbeRecorder(context, member, CHECKER_NAME);
   recordProbe({ what: description, wanted: ['200'], found: status, isControl: true });
 

@@ -10,8 +10,9 @@ import { ScriptAbandonedError } from './session.ts';
 import type { ScriptSession } from './session.ts';
 
 /**
- * A script runs in a session, which records the calls. The session's `toKey` turns a name into a key of this execution.
- * A script throws `ScriptAbandonedError` if it could not create the situation that its checker needs.
+ * A script runs in a session, which records the calls. `session.toKey(name)` returns a key that belongs to this
+ * execution, and `toKey()` uses the name `key`. A script throws `ScriptAbandonedError` if it could not create the
+ * situation that its checker needs.
  */
 export type Script = (session: ScriptSession) => Promise<void>;
 
@@ -38,8 +39,9 @@ async function exerciseKeyLifecycle(session: ScriptSession): Promise<void> {
     session.tryPut(mainMember, key, { expectedWrite: firstWrite }),
     session.tryPut(mainMember, key, { expectedWrite: firstWrite }),
   ]);
-  // `prove` reads the key together with a Merkle proof. `pause` leaves time for faults to occur.
+  // `prove` reads the key together with a Merkle proof.
   await session.prove(mainMember, key);
+  // The pause leaves time for faults to occur.
   await session.pause();
 
   const deleteResult = await session.delete(mainMember, key, { w: 'all' });
@@ -63,8 +65,10 @@ async function exerciseBatches(session: ScriptSession): Promise<void> {
   await session.batch(mainMember, [session.toKey('d')], { keysToDelete: [session.toKey('e')] });
   await session.pause();
 
+  // The listing checks the valid batch again. The read of `d` would reveal a write of the refused batch.
   await session.list(mainMember, { prefix, end: session.toKey('d') }, keys);
   await session.get(mainMember, session.toKey('d'));
+
   if (validBatchResult === 'fail') throw new ScriptAbandonedError();
 }
 
@@ -102,6 +106,7 @@ async function provokeConflicts(session: ScriptSession): Promise<void> {
   );
   await session.prove(mainMember, newKey);
 
+  // A conflict exists only if at least two nodes have accepted the new key.
   const acceptedCount = createResults.filter((result) => result !== 'fail').length;
   if (acceptedCount < 2) throw new ScriptAbandonedError();
 }
@@ -110,8 +115,8 @@ async function provokeConflicts(session: ScriptSession): Promise<void> {
 async function exerciseListings(session: ScriptSession): Promise<void> {
   const { mainMember, otherMember, prefix } = session;
 
-  // `b` must not be treated as a key under the prefix `b/`. The last two keys are in UTF-8 order, which is the opposite
-  // of their order in UTF-16.
+  // These keys cover two edge cases. `b` must not count as a key under the prefix `b/`. U+FFFD sorts before the emoji
+  // in UTF-8, which listings must use, but after it in UTF-16.
   const keys = ['a', 'b', 'b/1', 'b/2', 'c d', '\uFFFD', '😀'].map((name) => session.toKey(name));
   const batchResult = await session.batch(mainMember, keys);
   if (batchResult === 'fail') throw new ScriptAbandonedError();

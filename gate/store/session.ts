@@ -26,12 +26,15 @@ export interface ScriptSessionOptions {
 }
 
 /**
- * A session uses at most this many nodes. A script may write one key on all of them at once, which creates one
- * conflicting record per node, and a node keeps only a limited number of those.
+ * A session uses at most this many nodes. If a script writes one key on all of them at once, the store must keep one
+ * conflicting value per node. The store limits the number of such values.
  */
 const MAX_SESSION_MEMBERS = 5;
 const NODE_STATE_POLL_INTERVAL_MS = 50;
-/** A pause is split into waits of at most this length, because an abort does not end a wait in the simulator. */
+/**
+ * A pause is split into short waits, and checks the abort signal between them. In the simulator, the signal cannot
+ * interrupt a single wait.
+ */
 const MAX_SINGLE_WAIT_MS = 250;
 
 export class ScriptSession {
@@ -43,7 +46,7 @@ export class ScriptSession {
   readonly members: readonly Member[];
   /** The member that receives most of a script's calls. */
   readonly mainMember: Member;
-  /** A second member. It is the same as the first member if only one node is running. */
+  /** A second member. It is the same as `mainMember` if only one node is running. */
   readonly otherMember: Member;
 
   /** @throws ScriptAbandonedError if no node is running. */
@@ -136,7 +139,7 @@ export class ScriptSession {
     if (this.signal.aborted) throw new ScriptAbandonedError();
   }
 
-  /** Performs a write, and abandons the session if the write's outcome is unknown (`info`). */
+  /** Performs a write. Abandons the session if the result is `info`, which means that the outcome is unknown. */
   async #write<T>(member: Member, performWrite: () => Promise<T | UnsuccessfulOutcome>): Promise<T | 'fail'> {
     await this.waitUntilRunning(member);
     const result = await performWrite();

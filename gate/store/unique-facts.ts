@@ -152,6 +152,14 @@ export class UniqueFacts {
     });
   }
 
+  /** Returns the names of the running nodes on which one of these facts, or an earlier fact, is not readable. */
+  listNodesLacking(facts: readonly Fact[]): readonly string[] {
+    const runningMembers = this.#dependencies.members.filter(({ node }) => node.state === 'running');
+    const lacksFact = (name: string): boolean =>
+      facts.some((fact) => fact.node !== name && !this.#hasSeenUpTo(name, fact));
+    return runningMembers.map(({ node }) => node.name).filter(lacksFact);
+  }
+
   /** Returns whether the reader has this fact, and lacks no earlier fact of the same writer. */
   #hasSeenUpTo(readerName: string, fact: Fact): boolean {
     return (
@@ -160,8 +168,9 @@ export class UniqueFacts {
   }
 
   /**
-   * Picks a writer, and reads the latest fact of that writer that the member's node is known to have. A crash would
-   * lose the latest facts first. Unlike the polls, this read is recorded in the history, so the checkers evaluate it.
+   * Checks that a node still has a fact that it had before. It picks a writer, and reads the latest such fact of that
+   * writer, because a crash would lose the latest facts first. Unlike the polls, this read is recorded in the history,
+   * so the checkers evaluate it.
    */
   async #rereadLatestFact(member: Member): Promise<void> {
     const { members, random, recorder } = this.#dependencies;

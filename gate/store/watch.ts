@@ -30,8 +30,8 @@ const FINAL_STATE_POLL_TIMING = { ...MARKER_POLL_TIMING, everyMs: 100 };
 /** The probability that a round uses the same node as the round before. Only then can it resume without a snapshot. */
 const SAME_NODE_PROBABILITY = 0.6;
 /**
- * The limit for the events of a round, and also for the keys whose values it records. The history stores both in one
- * list, which may have 1,000 entries.
+ * A round records at most this many events, and at most this many current values. Together they must fit the history's
+ * limit of 1,000 entries in a list.
  */
 const MAX_EVENTS = 500;
 
@@ -69,12 +69,11 @@ export class WatchClient {
   }
 
   /**
-   * Runs one round, and records it in the history.
+   * Runs one round, and records it in the history. The rounds before the first fault are the warm-up, which must resume
+   * a stream at least once.
    *
    * @param session Makes and records the round's reads and writes.
-   * @throws ScriptAbandonedError if the round could not be completed. During the warm-up before the first fault, this
-   *   error is also thrown if the stream started with a snapshot, so that the warm-up continues until a stream has been
-   *   resumed.
+   * @throws ScriptAbandonedError if the round could not be completed, or if a warm-up round did not resume the stream.
    */
   async runRound(session: ScriptSession): Promise<void> {
     const { history, random } = this.#dependencies;
@@ -83,8 +82,8 @@ export class WatchClient {
     // Simulated nodes have no HTTP API, and so cannot be watched.
     if (member.client.http === null) return;
 
-    // The client is disconnected during this pause, and misses changes. The pause grows by a millisecond for each key,
-    // because the snapshots of a large copy are expensive and should be rarer.
+    // The client is disconnected during this pause, and misses changes. Each key adds a millisecond to the pause,
+    // because a round is more expensive with a large copy.
     await session.pause(1_000 * random() + this.#copy.size);
     // The warm-up skips pauses, so there would be no change to miss. The client therefore makes one itself.
     if (session.isWarmUp) await session.put(member, session.toKey('missed'));
@@ -103,8 +102,7 @@ export class WatchClient {
     const openedAt = this.#dependencies.history.now();
     if (member === null) return;
 
-    // `compareWithNode` stores a key that still differs here. The initial text goes into the failure message if no
-    // listing succeeds.
+    // The key that the failure message names. It remains "any key" if the node's keys cannot be listed at all.
     let differingKey: string | undefined = 'any key';
     const compareWithNode = async (): Promise<true | null> => {
       const nodeState = new Map<string, string>();

@@ -88,7 +88,7 @@ export const storeWorkload: TargetWorkload = {
         await readAllFinalStates(context);
         await clients.checkFinalWatchState();
       },
-      // All workloads share the context. This workload closes it, because it is opened first and so is closed last.
+      // All workloads share the context. This workload is the last to be closed, so it closes the context too.
       close: () => closeContext(context),
     };
   },

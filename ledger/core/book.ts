@@ -25,8 +25,8 @@ const ENTRY_WEIGHT = 20;
 /** The book keeps at least this many closed segments, so that a payer can still look up an outcome after a delay. */
 const MIN_RETAINED_SEGMENTS = 5;
 /**
- * The limit on the total weight of the closed segments that cannot be forgotten yet. It corresponds to about 70 MB, and
- * allows 6,000 transfers a second at each site if their deadlines are 40 s ahead.
+ * The limit on the total weight of the closed segments that cannot be forgotten yet. This weight takes about 70 MB of
+ * memory. It is enough for 6,000 transfers a second if each must be remembered for 40 s.
  */
 const MAX_RETAINED_WEIGHT = 250_000;
 
@@ -41,10 +41,13 @@ export interface BookSnapshot {
   readonly time?: number | undefined;
 }
 
-/** An entry as the book retains it. The parsed operations are left out, because they would double the memory. */
+/**
+ * An entry as the book retains it. `sealed` is the stored form of the entry, with its operations as JSON texts. The
+ * parsed operations are left out, because they would double the memory.
+ */
 export type RetainedEntry = Pick<Entry, 'sequence' | 'hash' | 'time' | 'sealed'>;
 
-/** The place in the chain where the outcome of a transfer is recorded. */
+/** The place in the chain that records the decision (the outcome) of a transfer. */
 export interface DecisionLocation {
   readonly entry: RetainedEntry;
   /** The position of the decision among the entry's operations. */
@@ -52,6 +55,7 @@ export interface DecisionLocation {
 }
 
 export class Book implements DraftBase {
+  /** The ledger's initial configuration. */
   readonly genesis: Genesis;
   /** The site's share of each account, in centavos, keyed by the account's name. */
   readonly shares: Map<string, number>;
@@ -103,8 +107,8 @@ export class Book implements DraftBase {
   }
 
   /**
-   * Returns whether a transfer with this id has been decided, or may have been. An id may be among the forgotten ids if
-   * its deadline is not later than `forgottenUntil`, which is the latest deadline of any forgotten transfer.
+   * Returns whether a transfer with this id has been decided, or may have been. The book has forgotten transfers with
+   * deadlines up to `forgottenUntil`, so it treats every id with such a deadline as used.
    */
   isTransferIdUsed(id: string): boolean {
     return this.findDecisionLocation(id) !== undefined || parseDeadlineMs(id) <= this.state.forgottenUntil;
@@ -156,13 +160,16 @@ export class Book implements DraftBase {
     this.time = time;
     this.retainEntry(entry);
 
+    // Despite its name, `checkpoint_every` is a weight.
     if (weight >= this.genesis.checkpoint_every) this.#closeSegment(time);
     return null;
   }
 
   /**
-   * Retains an entry and its transfer ids without applying it. A snapshot contains no entries, so whoever creates a
-   * book from a checkpoint calls this method for each entry of the checkpoint's segments, in the order of the chain.
+   * Retains an entry and its transfer ids without applying it.
+   *
+   * A snapshot contains no entries. After creating a book from a checkpoint, call this method for each entry of the
+   * retained segments, oldest first.
    */
   retainEntry({ sequence, hash, time, sealed, operations }: Entry): void {
     if (!this.#tracksIds) return;

@@ -1,13 +1,11 @@
 /**
- * Determines the time that a ledger site writes into its entries, in such a way that no single clock decides it. A site
- * has several witnesses, which are the nodes that vote on its entries. A process of the site (site.ts) may create an
- * entry only while a majority of the witnesses agrees with the process's own clock. The entry then gets the median of
- * all these clocks.
+ * Determines the time that a ledger site writes into its entries, so that no single clock decides it. A site has
+ * several witnesses, which are the nodes that vote on its entries. A process of the site may create an entry only while
+ * a majority of the witnesses agrees with its own clock. The entry then gets the median of all these clocks.
  *
- * The time that a witness reports is stored as an offset from the process's monotonic clock. A jump of the process's
- * wall clock is therefore noticed at once, and the report of a witness that has since died stays usable. However, a
- * fault in the machine's clock source moves the wall clock and the monotonic clock together, and would shift the
- * reports with them. All reports are therefore discarded when the monotonic clock jumps.
+ * Each witness's time is stored as an offset from the process's monotonic clock. So a report stays usable after the
+ * witness has died, and a jump of the process's wall clock shows at once. If the monotonic clock itself jumps, the
+ * offsets are wrong, and all reports are discarded.
  *
  * @see Lamport and Melliar-Smith 1985: if fewer than half of the clocks are wrong, the median lies between two correct
  *   clocks.
@@ -51,8 +49,8 @@ export const CLOCK_TOLERANCE_MS = 5_000;
 /** A report that takes longer than this to arrive is too imprecise to use. */
 const MAX_ROUND_TRIP_MS = 2_500;
 /**
- * The state machine of a process takes several steps each second. A longer gap between two steps means that the process
- * was frozen, or that its monotonic clock has jumped.
+ * The process normally handles an input (a *step*) several times per second. A gap longer than this means that the
+ * process was frozen, or that its monotonic clock has jumped.
  */
 const MAX_STEP_GAP_MS = 2_500;
 

@@ -1,13 +1,15 @@
 /**
- * Enforces the ledger's rules for transfers, for moving money between sites, and for the operator's orders.
+ * Enforces the ledger's rules for transfers, for moving money between sites, and for orders. An order is a signed
+ * command of the ledger's operator, such as opening accounts.
  *
  * Each site records its operations in a chain of entries, and its book is the result of applying those entries. A draft
  * is the next entry of such a chain. The site uses a draft to compose the entry (proposal.ts), and a reader uses one to
  * check the entry (book.ts). A draft depends only on that site's chain, and never modifies the book.
  *
- * A site pays only from its own shares, which are the parts of each account's money that it holds. Money moves between
- * sites in three steps: one site requests it, the other site grants it, and the first site credits it to its share.
- * Each of these steps is called an exchange. A site's channel holds the state of its exchanges with one other site.
+ * Each account's money is divided among the sites. A site's part is called its share, and a site pays only from its own
+ * shares. Money moves between sites in three steps: one site requests it, the other site grants it, and the first site
+ * credits it to its share. Each of these steps is called an exchange. A site's channel holds the state of its exchanges
+ * with one other site.
  *
  * @see O'Neil 1986, "The escrow transactional method"
  * @see Balegas et al. 2015, arxiv.org/abs/1503.09052
@@ -135,6 +137,7 @@ export class Draft {
   /** Applies an order of the operator. schema.ts describes the types of order. */
   #applyOrder({ order, signature }: SignedOrder): string | null {
     const { state } = this;
+    // `state.orders` is the number of orders that the site has applied.
     const nextOrderNumber = state.orders + 1;
     if (order.site !== state.site) return `the order is addressed to another site, ${order.site}`;
     if (order.number !== nextOrderNumber) return `the next order must have the number ${nextOrderNumber}`;
@@ -163,8 +166,8 @@ export class Draft {
         break;
       }
       case 'recover':
-        // The order replaces the key and the witnesses (the nodes that vote on entries) of a site whose witnesses are
-        // lost.
+        // A site's witnesses are the nodes that vote on its entries. If they are lost, this order gives the site new
+        // witnesses and a new key.
         if (order.after !== state.head.hash)
           return `--after must be the last entry's hash in GET /sites, which is now entry ${state.head.sequence}`;
         if (order.public_key === state.key)
@@ -207,7 +210,7 @@ type SiteConfigOrder = SignedOrder & {
 
 /**
  * Returns the fields of a site's state that an `add-site`, `configure` or `recover` order sets. `authority` keeps the
- * order itself, as the proof of the other two fields.
+ * signed order, which proves that the operator has chosen this key and these witnesses.
  */
 export function toSiteConfig(
   signedOrder: SiteConfigOrder,

@@ -39,7 +39,7 @@ export interface ProposalContext {
 /** The requests that the site must send before it can decide a transfer. */
 interface FundsRequest {
   readonly peerNames: readonly string[];
-  /** The amount to request from each peer. With an amount of 0, the site only waits for the peer's response. */
+  /** The amount to request from each peer. A request for 0 moves no money, and only makes the peer respond. */
   readonly amount: number;
 }
 
@@ -83,8 +83,8 @@ function addCredits(builder: DraftBuilder, { book, peers }: ProposalContext): vo
   for (const peer of peers) {
     const peerName = peer.state.site;
     for (const grant of listGrantsInTransit(peer.state, book.state)) {
-      // A grant is credited only if it belongs to the oldest open request. That request may be unknown here: another
-      // process of this site may have written it, and this process may have read the peer's grant first.
+      // A grant is credited only if it belongs to the oldest open request. The request may be missing from this book,
+      // because a site runs as several processes, and another process may have written the request just now.
       const [oldestRequest] = getChannel(builder.draft.state, peerName).requests;
       const matchesRequest =
         oldestRequest?.number === grant.number && oldestRequest.account === grant.account;
@@ -171,8 +171,8 @@ function computeGrantAmount(requestedAmount: number, share: number): number {
 /**
  * Returns the outcome of a transfer, or the requests that the site must send before it can decide the transfer.
  *
- * A transfer is rejected for lack of funds only after every reachable peer has responded to a request that was sent
- * after the transfer arrived. The reason is that a peer may have just settled a payment to the payer.
+ * The payer may have just received money at a peer. So before the site rejects a transfer for lack of funds, it sends a
+ * new request to every reachable peer, and waits for the responses.
  */
 function planTransfer(
   pendingTransfer: PendingTransfer,
@@ -187,7 +187,8 @@ function planTransfer(
   const hasResponded = (peer: Book): boolean => {
     const peerName = peer.state.site;
     const earlierRequestCount = pendingTransfer.requestCountsAtArrival.get(peerName) ?? 0;
-    // Every response is credited, so a higher count of credits shows a response to a later request.
+    // Each response adds one credit. If there are more credits than earlier requests, the peer has responded to a
+    // request that was sent after the transfer arrived.
     return getChannel(draft.state, peerName).credited > earlierRequestCount;
   };
 
@@ -198,7 +199,7 @@ function planTransfer(
     return { peerNames: peersWithFunds.map((peer) => peer.state.site), amount: shortfall };
   }
 
-  // A payment that cannot succeed requests an amount of 0, so that the shares stay where they are.
+  // The known funds are too small. Requesting an amount of 0 gets fresh responses without moving any money.
   const awaitedPeers = context.reachablePeers.filter((peer) => !hasResponded(peer));
   if (awaitedPeers.length > 0) return { peerNames: awaitedPeers.map((peer) => peer.state.site), amount: 0 };
 

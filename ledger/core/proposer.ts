@@ -81,7 +81,7 @@ export interface RegisterCall {
   readonly write: RegisterWrite | null;
 }
 
-/** What the readings of a register have shown about lost records. Unlike a reading, it is kept when a call fails. */
+/** The latest known facts about the loss and restoration of a register. A failed call does not erase them. */
 interface LossHistory {
   readonly incarnation: string;
   readonly restoration: string;
@@ -109,10 +109,10 @@ interface Backoff {
 const NO_BACKOFF: Backoff = { endsAt: 0, abandonedEntryHash: '' };
 
 /**
- * The base duration of a backoff starts as the time that this many calls take. It depends on the speed of the calls,
- * because with a fixed duration, two slow processes would fence each other off for ever.
+ * The first backoff is based on the duration of this many calls. With a fixed duration, two slow processes would fence
+ * each other off for ever.
  *
- * The base duration doubles each time the proposer is fenced off, until the chain advances. It stays within the limits
+ * This base duration doubles each time the proposer is fenced off, until the chain advances. It stays within the limits
  * below. The actual backoff is a random time between one and two base durations.
  */
 const BACKOFF_CALL_COUNT = 5;
@@ -253,8 +253,8 @@ export class Proposer {
 
   /** Notifies the proposer that the chain has a new last entry, no matter which process has proposed it. */
   handleChainAdvanced(entryHash: string): void {
-    // A new entry ends the backoff, because the rival has succeeded. The exception is this proposer's own abandoned
-    // entry, which the rival may have to finish first. The rival then still needs time for an entry of its own.
+    // A new entry means that the rival has succeeded, so the backoff ends. However, the rival may first have completed
+    // the entry that this proposer abandoned. The backoff then continues, so that the rival can add its own entry.
     if (entryHash !== this.#backoff.abandonedEntryHash) this.#backoff = NO_BACKOFF;
     this.#proposal = null;
     this.#defeatCount = 0;

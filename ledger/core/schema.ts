@@ -37,11 +37,9 @@ const Witnesses = z
   .max(7, 'a site needs 3 to 7 witnesses')
   .refine(areDistinct, 'the witnesses must be different nodes');
 /**
- * Maps the peer ids of witnesses to the incarnations of their stores. A node's store gets a new random name, its
- * incarnation, whenever it loses records. A witness whose incarnation changes may therefore have lost votes.
- *
- * The map lists the nodes that lost records before they became witnesses, so that this earlier loss is not mistaken for
- * a loss of votes.
+ * The incarnation that each witness had when it became a witness, by peer id. An incarnation is a random name that a
+ * node's store gets whenever it loses records. If it changes later, the witness may have lost votes. Nodes that have
+ * never lost records are not listed.
  */
 const Incarnations = z.record(z.string().max(64), z.string().max(64)).optional();
 const SiteDefinition = z.strictObject({
@@ -56,10 +54,7 @@ export const Genesis = z
   .strictObject({
     version: z.literal(2, 'must be 2; a ledger of release 1.0 needs the program of that release'),
     operator_key: PublicKey,
-    /**
-     * Roughly the number of operations after which a site stores a checkpoint, which is a snapshot of its state.
-     * book.ts has the exact measure.
-     */
+    /** A site stores a checkpoint (a snapshot of its state) after roughly this many operations. See book.ts. */
     checkpoint_every: z.int().min(1).max(40_000),
     sites: z.array(SiteDefinition).min(1).max(MAX_SITES),
     /** The `shares` of an account have one amount for each site, in the order of `sites`. */
@@ -88,10 +83,10 @@ const commonOrderFields = { site: SiteName, number: PositiveInteger };
  * - `open-accounts` creates accounts. Other sites learn of the accounts when they read the entry with the order.
  * - `issue` creates new money in this site's share of an account.
  * - `add-site` adds a site. Only the first site of the genesis accepts it, so that no name is given to two sites.
- * - `configure` replaces the site's key and witnesses. The new key already signs the entry with the order, whereas the
- *   new witnesses vote from the next entry on.
- * - `recover` replaces the key and witnesses of a site whose witnesses are lost. The new witnesses already vote on the
- *   entry with the order. That entry follows the entry whose hash is `after`.
+ * - `configure` replaces the site's key and witnesses. The entry that contains this order is signed by the new key, but
+ *   the old witnesses vote on it. The new witnesses vote from the next entry on.
+ * - `recover` replaces the key and witnesses of a site whose witnesses are lost. Here the new witnesses already vote on
+ *   the entry that contains the order. That entry follows the entry whose hash is `after`.
  */
 export const Order = z.discriminatedUnion('type', [
   z.strictObject({
@@ -154,7 +149,10 @@ export type Transfer = z.infer<typeof Transfer>;
 const Outcome = z.enum(['settled', 'no-funds', 'funds-unreachable', 'expired']);
 export type Outcome = z.infer<typeof Outcome>;
 
-/** The operation that records a transfer's outcome. A settled transfer moves money between two shares of one site. */
+/**
+ * The operation that records a transfer's outcome. A settled transfer moves money from the payer's share to the payee's
+ * share, both at the same site.
+ */
 export const Decision = z.strictObject({ type: z.literal('transfer'), ...Transfer.shape, outcome: Outcome });
 export type Decision = z.infer<typeof Decision>;
 

@@ -1,28 +1,25 @@
 /**
  * Implements one process of a ledger site as a pure state machine: `step` takes an input and returns effects, which
- * ledger/service.ts performs. This folder is the ledger's core, and does no I/O.
+ * ledger/service.ts performs.
  *
- * The ledger is a payment system that stores its data in the lattice, a replicated key-value store. It consists of
- * sites, each of which records its payments in its own hash chain of entries. An entry is final once a majority of the
- * site's witnesses (nodes of the lattice) has voted for it. The entry is then published in the lattice for all other
- * processes to read. A process follows the chains of all sites, and appends to the chain of its own site. A site may
- * run any number of processes at once, which are called rivals here.
+ * The ledger is a payment system that stores its data in the lattice, a replicated key-value store. Its terms are:
  *
- * The voting follows Paxos. A process takes a ballot, which is a number that outranks the earlier ballots of its
- * rivals. Once a quorum (a majority) of the witnesses has promised to refuse lower ballots, the process is "prepared"
- * and may propose an entry. The entry is "chosen", and thus final, once a quorum has accepted it. Each witness stores
- * its vote in one key, called its register. A register is lost if its node loses data.
+ * - A *site* records its payments in its own hash chain of *entries*. The other sites are its *peers*.
+ * - A *process* follows the chains of all sites, and appends to the chain of its own site. The other processes of that
+ *   site are its *rivals*.
+ * - A *book* is the state that results from applying a chain. Its `head` is the last applied entry.
+ * - A *witness* is a lattice node that votes on a site's entries. It stores its vote in one key, its *register*. The
+ *   register is *lost* if the node loses data.
+ * - An *order* is a signed command of the operator. The order `recover` gives a site new witnesses and registers, and
+ *   begins a new *epoch*.
  *
- * The other sites are called peers. A site that needs more money writes a request into its chain. The peer responds
- * with a grant in its own chain, and the first site then records a credit.
+ * The voting follows Paxos. A process takes a *ballot*, a number that outranks the earlier ballots of its rivals. Once
+ * a quorum (a majority) of the witnesses has promised to refuse lower ballots, the process is *prepared* and may
+ * propose an entry. The entry is *chosen*, and thus final, once a quorum has accepted it. It is then published in the
+ * lattice for all processes to read.
  *
- * Read these files next:
- *
- * - schema.ts defines entries, transfers and the operator's orders, and draft.ts has the rules for them.
- * - book.ts applies a chain. The result is the book of that site, whose `head` is the last applied entry.
- * - proposal.ts decides what goes into the next entry.
- * - proposer.ts implements Paxos.
- * - clocks.ts determines the time of an entry.
+ * A site that needs more money writes a *request* into its chain. The peer responds with a *grant* in its own chain,
+ * and the first site then records a *credit*.
  */
 import assert from 'node:assert/strict';
 import { createInitialSnapshots, Book, type RetainedEntry, type BookSnapshot } from './book.ts';
@@ -56,7 +53,7 @@ export type SiteInput =
   | { readonly type: 'read'; readonly site: string; readonly entries: readonly Entry[] }
   /** A book was loaded from a site's checkpoint, which is a signed snapshot of the book. */
   | { readonly type: 'checkpoint'; readonly book: Book }
-  /** This entry of the site's own chain is missing, and no checkpoint makes up for it. */
+  /** This entry of the site's own chain is missing, and there is no later checkpoint from which to continue. */
   | { readonly type: 'gap'; readonly sequence: number }
   /** A `RegisterCall` effect has ended. `acceptor` is the register's name. `reading` is null if the call has failed. */
   | { readonly type: 'answered'; readonly acceptor: string; readonly reading: RegisterReading | null }
@@ -127,14 +124,14 @@ const MAX_READS_WITHOUT_RESPONSE = 20;
 /** A process that did not write the last entry waits this long for its rival to do work that is not urgent. */
 const DEFER_TO_RIVAL_MS = 1_000;
 /**
- * A process gives up its ballot after it has been idle for this long. Its next proposal then needs a new ballot, and so
- * a quorum that responds. Without a quorum, it proposes nothing, and new payments simply expire. A payment that had
- * been proposed would remain in doubt instead.
+ * A process gives up its ballot after it has been idle for this long. It must then reach a quorum again before it
+ * proposes anything. So if the witnesses are down, new payments expire cleanly, instead of being proposed and left with
+ * an unknown outcome.
  */
 const IDLE_TIMEOUT_MS = 700;
 /**
- * How often an idle process reads the registers. This keeps its status current, and finds any entry that a rival got
- * accepted but did not publish before it died.
+ * How often an idle process reads the registers. This keeps its status current. It also finds an accepted entry whose
+ * proposer died before publishing it.
  */
 const REGISTER_READ_INTERVAL_MS = 3_000;
 /**
@@ -158,8 +155,8 @@ export class Site {
   readonly chainProblems = new Map<string, string>();
   readonly proposer: Proposer;
   /**
-   * Whether the process has reached the end of its chain once. Its book then has all payments that were made before the
-   * process started.
+   * Becomes true when the process first reaches the end of its site's chain. From then on, its book has all earlier
+   * payments.
    */
   hasStarted = false;
   readonly #dependencies: SiteDependencies;
@@ -185,7 +182,7 @@ export class Site {
   /** The sequence number of the last entry that this process has published. */
   #publishedSequence = 0;
   #isPublishing = false;
-  /** Whether this process, and not a rival, got the chain's last entry chosen. */
+  /** Whether the chain's last entry was proposed by this process, and not by a rival. */
   #isLastWriter = false;
   /** The sequence number at which the chain has forked, or null if it has not forked. */
   #forkSequence: number | null = null;
@@ -421,14 +418,11 @@ export class Site {
   }
 
   /**
-   * Returns the reading with `isLost` cleared if the pending `recover` order already accounts for the loss.
+   * Returns the reading with `isLost` cleared if the operator already knows of the loss.
    *
-   * A `recover` order replaces a site's witnesses, and gives them new registers that are named after the order's
-   * number. If the operator repeats a failed order, the number and the registers stay the same. One of those registers
-   * may have been lost since the first attempt.
-   *
-   * A node's store gets a new name, its incarnation, at each loss of records. If the repeated order lists the current
-   * incarnation of the witness, the operator knows of the loss. The register then counts as blank instead of lost.
+   * A failed `recover` order can be repeated with the same registers, and one of them may have been lost in between.
+   * Each loss gives the witness's store a new id, its *incarnation*. If the pending order lists the current
+   * incarnation, the operator has accepted the loss, and the register counts as empty.
    */
   #ignoreLossKnownToOrder(registerName: string, reading: RegisterReading | null): RegisterReading | null {
     const order = this.#pendingOrder?.order;
@@ -492,8 +486,8 @@ export class Site {
     const { book } = this;
     assert(book !== undefined, 'a site takes transfers only after its start');
 
-    // A channel tracks the exchange of money with one peer. The requests sent to that peer so far are those that have
-    // been credited plus those that are still open.
+    // Note how many requests for money each peer has been sent so far: the credited ones plus the open ones. This later
+    // shows which requests were made after a transfer arrived. A channel is the state of the exchange with one peer.
     const requestCountsAtArrival = new Map(
       book.state.channels.map((channel) => [channel.peer, channel.credited + channel.requests.length]),
     );
@@ -615,16 +609,16 @@ export class Site {
     const { proposer } = this;
     this.#applyProposalIfChosen(book);
 
-    // The new witnesses of a `recover` order already vote on the entry that contains the order. Only such an order
-    // increases the epoch, so the epoch of the draft (the tentative next entry) reveals it.
+    // A draft is the tentative next entry. If it increases the epoch, it contains a `recover` order. The order's new
+    // witnesses then already vote on that entry.
     const orderDraft = this.#draftPendingOrder(book);
     const isRecovering = orderDraft !== null && orderDraft.state.epoch > book.state.epoch;
     const votingState = isRecovering ? orderDraft.state : book.state;
     this.#setWitnesses(book.genesis, votingState);
     if (proposer.proposal !== null) return;
 
-    // Release 2.0 of the ledger could date an entry in the future, and `getEntryTime` then returns null. A recovery may
-    // still go ahead, and sets the chain's time back to the agreed time.
+    // `getEntryTime` returns null if the last entry is dated in the future, which release 2.0 could cause. A recovery
+    // must work even then, so it uses the agreed time.
     let entryTime = this.getEntryTime(now);
     if (entryTime === null && isRecovering) entryTime = this.getAgreedTime(now);
 
@@ -646,8 +640,8 @@ export class Site {
     this.#competeForBallot({ hasOrder: orderDraft !== null, isBehind, entryTime }, now);
     if (!proposer.hasBallot || isBehind) return;
 
-    // The next vote overwrites the last entry in the registers, and the rival that got that entry chosen may have died
-    // before publishing it. This process therefore publishes the last entry before it proposes another.
+    // The registers may hold the only copy of the last entry, if its proposer died before publishing it. The next vote
+    // overwrites the registers, so that entry is published first.
     this.#publishLastEntry(book, votingState.witnesses.length);
     if (!proposer.isPrepared || this.#publishedSequence < book.state.head.sequence) return;
 
@@ -701,7 +695,8 @@ export class Site {
       return;
     }
 
-    // Grants and credits are not urgent, because every process of the site can see that they are due.
+    // Work is urgent if no rival can be expected to do it. Grants and credits are not urgent, because every process of
+    // the site sees that they are due.
     const isUrgent =
       !this.hasStarted || this.#isLastWriter || this.#pendingTransfers.size > 0 || work.hasOrder;
     const hasWaitedForRival = !work.isBehind && now - this.#workPendingSince > DEFER_TO_RIVAL_MS;
@@ -710,15 +705,16 @@ export class Site {
   }
 
   /**
-   * Returns whether a lost register may be restored from the other registers. That is safe only if they have every vote
-   * that the lost register may have had. After a `configure` order has replaced witnesses, there are two cases in which
-   * they may not:
+   * Returns whether a lost register may be restored from the other registers. That is safe only if they hold every vote
+   * that the lost register may have held.
    *
-   * - A process that is behind still uses the former witnesses, which lack the votes that came after the order.
-   * - The new witnesses may lack the vote for the order itself, until they have accepted the entry after it.
+   * The order `configure` replaces witnesses, and creates two unsafe cases:
    *
-   * To rule out both cases, the newest entry in the registers must be the book's last entry, or a next entry that is
-   * not a `configure` order. Empty registers are safe only while the chain is empty too.
+   * - A process that is behind still uses the former witnesses, which lack the later votes.
+   * - The new witnesses may lack the vote for the order itself, until they accept the next entry.
+   *
+   * Both cases are ruled out if the newest entry in the registers is the book's last entry, or a next entry that is not
+   * a `configure` order. Empty registers are safe only while the chain is empty too.
    */
   #mayRestoreRegisters({ head }: SiteState): boolean {
     const acceptedEntry = this.proposer.newestAcceptedEntry;

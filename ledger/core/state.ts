@@ -1,7 +1,7 @@
 /**
- * Defines the state of a ledger site, and helpers that read it. The state results from applying the site's chain of
- * entries. It covers everything except the site's money and the ids of its decided transfers, which book.ts keeps. The
- * state is plain data, and a checkpoint stores all of it as JSON, so its field names must not change.
+ * Defines the state of one site of the ledger (a payment system), and helpers that read it. The state results from
+ * applying the site's chain of entries. Balances and transfer ids are not part of it, and are kept in book.ts. A
+ * checkpoint (a periodic snapshot) stores the state as JSON, so its field names must not change.
  *
  * An order is a signed administrative command of the ledger's operator. An `Exchange` is a numbered request or grant of
  * money between two sites.
@@ -29,8 +29,8 @@ export interface SiteState {
   /** The operator's order that has set the key and the witnesses, or null if they come from the genesis. */
   readonly authority: SignedOrder | null;
   /**
-   * The number of the last `recover` order, or 0 if the site has never been recovered. In each epoch, the witnesses
-   * store their votes under new keys.
+   * The number of the last `recover` order, or 0 if the site has never been recovered. The witnesses store the votes of
+   * each epoch separately.
    */
   readonly epoch: number;
   /** The number of orders that the site has executed. */
@@ -42,7 +42,7 @@ export interface SiteState {
   /** The `add-site` orders that this site has executed. */
   readonly added: readonly SignedAddSiteOrder[];
   readonly channels: readonly Channel[];
-  /** The closed segments whose transfer ids the site still remembers, oldest first. Each ends with a checkpoint. */
+  /** The earlier segments whose transfer ids the site still remembers, oldest first. See `Segment`. */
   readonly segments: readonly Segment[];
   /** The open segment, which has the entries since the last checkpoint. */
   readonly tail: Segment;
@@ -100,16 +100,16 @@ export function getOldestRetainedSequence({ segments, tail }: SiteState): number
 
 /**
  * Returns the incarnation that a node's store had when the node became a witness. An incarnation is a random name that
- * changes whenever the store loses records. While the witness still has its first incarnation, it has lost no votes.
+ * changes whenever the store loses records. If the node's current incarnation is still this one, it has lost no votes.
  *
- * @returns The incarnation, or an empty string if no earlier loss of records was recorded for the witness.
+ * @returns The incarnation, or an empty string if none was recorded for the witness.
  */
 export function getFirstIncarnation(
   genesis: Genesis,
   { site, authority }: SiteState,
   witness: string,
 ): string {
-  // The witnesses were set by the operator's latest such order, or else by the genesis.
+  // The witnesses were set by the order in `authority`, or else by the genesis.
   const siteDefinition = authority?.order ?? genesis.sites.find(({ name }) => name === site);
   if (siteDefinition === undefined || !('incarnations' in siteDefinition)) return '';
   return siteDefinition.incarnations?.[witness] ?? '';

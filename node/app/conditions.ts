@@ -6,9 +6,12 @@
  * observe/condition-watch.ts runs the checks. Their results feed `/ready`, the status, the log, the metrics and `aethel
  * doctor`. docs/how-to/monitor.md lists the names of the conditions.
  *
- * In this file, the core is the protocol's state machine, and a lung is one of the node's two transports, libp2p (P2P)
- * or HTTP. A node is "healing" while its store lacks records that it has lost, and "recovering" from that loss until it
- * counts for quorums again. A quorum is the number of members that must store a write before it is confirmed.
+ * Terms:
+ * - The core is the protocol's state machine.
+ * - A lung is one of the node's two transports, libp2p (P2P) or HTTP.
+ * - A quorum is the number of members that must store a write before it is confirmed. Clients choose it with `w=`.
+ * - A node that has lost records is "healing" until it has fetched them again.
+ * - Such a node is also "recovering" until it counts towards quorums again.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -59,13 +62,13 @@ export interface HealthCheckDependencies extends NodeState {
   readonly traces: FailureReporter | null;
   /** The discovery of members by DNS, or null if no DNS name is configured. */
   readonly discovery: FailureReporter | null;
-  /** Lists the security features that the node had at an earlier time, and no longer has. */
+  /** Lists the security features that were enabled earlier and are now off. */
   readonly listLostProtections: () => readonly string[];
 }
 
 /**
- * How long a network problem must last before it is reported. After one lung has found a member, the other lung needs
- * about a third of this time to learn of that member too.
+ * How long a network problem must last before it is reported. A shorter problem may be normal: after one lung has found
+ * a member, the other lung needs about 10 s to find that member too.
  */
 const NETWORK_GRACE_MS = 30_000;
 /**
@@ -198,6 +201,7 @@ function createReadinessChecks(dependencies: HealthCheckDependencies): readonly 
  * not block readiness, because such a node serves reads and unconditional writes.
  */
 function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependencies): readonly HealthCheck[] {
+  // The remedy for the checks `recovering` and `member_list`, in both of which the node waits for other members.
   const describeRemedy = (): string => {
     const awaitedIds = core.getRecoveryReport()?.awaited.slice(0, MAX_LISTED_MEMBERS) ?? [];
     const members = awaitedIds.length > 0 ? `these members: ${awaitedIds.join(' ')}` : 'the other members';
@@ -205,8 +209,9 @@ function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependenc
       `Start or reconnect ${members}. ` +
       'If a member is permanently gone, remove it with `aethel member forget ID`.';
 
-    // Both a recovering node and a new node wait for other members. Only the new node counts for quorums.
-    if (core.countsForQuorum) {
+    // A waiting node is either new or recovering, and each has another alternative. Only a new one counts for quorums.
+    const isNewNode = core.countsForQuorum;
+    if (isNewNode) {
       return (
         `${remedy} Alternatively, run \`aethel member admit\` for this new node again while it is running. If this ` +
         'node is the only member, admit a second member.'
@@ -261,8 +266,8 @@ function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependenc
 }
 
 /**
- * Creates the warnings about a lack of space. They do not block readiness. All nodes hold the same records and fill up
- * together, so no node would remain ready for the deletes that free the space.
+ * Creates the warnings about a lack of space. They must not block readiness, because all nodes hold the same records
+ * and fill up together. If they all became unready, clients could not send the deletes that free the space.
  */
 function createCapacityChecks({ core, diskReserve }: HealthCheckDependencies): readonly HealthCheck[] {
   const createQuotaCheck = (resource: 'memory' | 'store', settingName: string): HealthCheck => ({
@@ -310,7 +315,8 @@ function createDamageChecks(dependencies: HealthCheckDependencies): readonly Hea
     {
       name: 'damaged_values',
       findProblem: () => {
-        // A lost value is damaged itself. An unreachable value lies behind a damaged page of the database.
+        // `lost` counts the values whose own bytes are damaged. `unreachable` counts the values that cannot be found
+        // because a page of the database is damaged.
         const damagedCount = core.damagedValues.lost + core.damagedValues.unreachable;
         return damagedCount > 0
           ? `${damagedCount} values are damaged on this node’s disk and cannot be read`
@@ -381,6 +387,7 @@ function createOperationChecks(dependencies: HealthCheckDependencies): readonly 
       findProblem: () => {
         const protectionNames = dependencies.listLostProtections();
         if (protectionNames.length === 0) return null;
+        // The result reads "... now runs without: <names>".
         return describeIfPresent(
           'security features that were enabled earlier are off, and this node now runs without',
           protectionNames.join(', '),
@@ -659,11 +666,12 @@ function createRefusalChecks({ core, incidents }: HealthCheckDependencies): read
  * @returns The description, or null if no such peer exists.
  */
 function describeLaggingPeer(core: ReadView): string | null {
+  // The active view lists the members with which this node keeps links.
   const { activeView } = core.getMembersReport();
   const activePeers = listReachablePeers(core).filter((peer) => isInActiveView(activeView, peer.id));
   const differingPeers = activePeers.filter(({ root }) => root !== null && root !== core.state.getRoot());
 
-  // A peer is known to have all of this node's records up to the position `stableSerial` in this node's store.
+  // This node numbers its records consecutively. A peer has confirmed all records up to the number `stableSerial`.
   const [slowestPeer] = differingPeers.toSorted((a, b) => a.stableSerial - b.stableSerial);
   if (slowestPeer === undefined) return null;
   const { id, stableSerial: confirmedCount } = slowestPeer;
@@ -675,8 +683,7 @@ function describeLaggingPeer(core: ReadView): string | null {
 
 /** Describes the problem if only one of the two lungs reaches other members. Otherwise returns null. */
 function describeFailedLung(core: ReadView, { http, p2p }: Lungs): string | null {
-  // Only the members with which this node keeps links (its active view) count. Other members are rarely polled, so
-  // their last response may be out of date.
+  // Members outside the active view are ignored. They are rarely polled, so their last response may be out of date.
   const { activeView } = core.getMembersReport();
   const isHttpWorking = http.respondingPeers.some((peer) => isInActiveView(activeView, peer));
   if (p2p === null) return null;

@@ -50,9 +50,9 @@ const DEFAULT_SUSPECT_FRACTION = 0.6;
  * counts as dead.
  */
 const MAX_SUSPECT_FRACTION = 0.8;
-/** Where possible, a peer may be silent for this many heartbeat intervals, which allows for two lost heartbeats. */
+/** Where possible, a peer may be silent for this many heartbeat intervals before it becomes suspect. */
 const TOLERATED_HEARTBEAT_INTERVALS = 2.4;
-/** Where possible, an idle peer may be silent for this many of its longer heartbeat intervals. */
+/** The same for an idle peer, counted in its longer heartbeat intervals. */
 const TOLERATED_IDLE_HEARTBEAT_INTERVALS = 1.4;
 /** A successful poll counts for this many poll intervals. */
 const TOLERATED_POLL_INTERVALS = 2.5;

@@ -33,7 +33,7 @@ export interface LungsDependencies {
   readonly getHttpPort: () => number;
   /** Lists the members that this node knows, with their addresses, when another member requests them. */
   readonly listMembers: () => readonly MemberAddresses[];
-  /** Returns whether the cluster's operator has revoked this peer, or has never admitted it. */
+  /** Returns true if the cluster's operator has revoked this peer or has never admitted it. */
   readonly isNonMember: (peer: NodeId) => boolean;
   /** Returns whether this node has received the list of the cluster's members. */
   readonly hasMemberList: () => boolean;
@@ -113,8 +113,7 @@ export function createLungs(config: Config, dependencies: LungsDependencies): Lu
       {
         listen: config.p2p.listen,
         topic: config.p2p.topic,
-        // The lung ignores `clusterKey` if it gets a `network`. It uses that network's keys, which `changeKeys`
-        // updates.
+        // This required option has no effect here. The lung takes its keys from `network`, which `changeKeys` updates.
         clusterKey: initialKeys.own,
         network: privateNetwork,
         bootstrap: config.p2p.bootstrap,

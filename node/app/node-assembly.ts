@@ -145,7 +145,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     memberFile,
     logger,
     waitForFlush: () => driver.waitForFlush(),
-    // If the node was restored from a backup, the audit log's entry about that can be published now.
+    // If the node was restored from a backup, this publishes the hash of the audit log that records the restore.
     onCatchUpRecorded: () => auditLog.publishRestore(findPublishedAuditHash(state)),
   });
   const emit = (event: LatticeEvent): void => {
@@ -300,17 +300,15 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     peerId: identity.id,
     start: async () => {
       const lifecycleStart = lifecycle.start();
-      // The operator can cancel the recovery from a loss of records by creating the file `accept-loss`.
+      // The operator has cancelled the recovery of lost records by creating the file `accept-loss`.
       if (state.isRecoveryOverridden) {
         auditLog.append({ action: 'accept-loss', by: 'the file accept-loss', from: null, detail: {} });
       }
-      // The core has read the member list by now. A state directory from an earlier release lacks the file with a copy
-      // of that list, so the file is written here.
+      // A state directory from an earlier release has no member file (a copy of the member list), so it is saved here.
       await Promise.all([lifecycleStart, memberFile.save()]);
     },
     stop: async () => {
-      // The audit log is flushed first, so that its latest hash still reaches the other members. An action that is
-      // logged after this point is not waited for, so its hash may not reach them.
+      // The audit log is flushed before the lungs stop, so that its latest hash still reaches the other members.
       await auditLog.flush();
       await lifecycle.stop();
       // The audit log is closed last, because requests can append to it until the server has closed.
@@ -443,8 +441,8 @@ function createBatchWriter({ storage, stateWatch }: NodeState, memberFile: Membe
   return {
     writeRecords: async (batch) => {
       if (stateWatch.failure !== null) throw stateWatch.failure;
-      // The store and the copy are both awaited. The revocation of a member is thus confirmed only once it would
-      // survive the loss of the store.
+      // The write also waits for the member file, so that a confirmed revocation of a member survives a loss of the
+      // store.
       await Promise.all([storage.writeRecords(batch), memberFile.save()]);
     },
   };

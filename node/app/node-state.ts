@@ -1,14 +1,14 @@
 /**
- * Opens a node's state directory at the start, for node-assembly.ts. It loads the node's identity key, opens the store,
- * and loads the stored records into the core, which is the protocol's state machine.
+ * Opens a node's state directory when the node starts. It loads the node's identity key, opens the store, and loads the
+ * stored records into the core, which is the protocol's state machine.
  *
  * It also deals with a store that has lost records:
  *
- * - The node keeps the intact records, and is "healing" until another member returns the lost records or the operator
- *   accepts the loss.
+ * - The node keeps the intact records. The loss stays unresolved until another member returns the lost records or the
+ *   operator accepts the loss.
  * - A node that has no other members refuses to start after a loss, because nobody could return the records.
- * - The node also begins a "recovery", during which it counts for no quorum (protocol/sync/recovery.ts). A recovery
- *   begins even if records are only likely to be missing, for example because the directory is a copy.
+ * - The node begins a "recovery", during which it counts for no quorum (protocol/sync/recovery.ts). A recovery begins
+ *   even if records are only likely to be missing, for example because the directory is a copy.
  */
 import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -105,7 +105,7 @@ const MAX_LISTED_ITEMS = 5;
  */
 export async function openNodeState(initialConfig: Config, logger: Logger): Promise<NodeState> {
   // `stateSlots` is the path of a volume that several replicas share, or null if this node has its own directory. On a
-  // shared volume, a backup is always restored into the same subdirectory.
+  // shared volume, backups are restored into the subdirectory `RESTORED_SLOT`.
   const { stateSlots } = initialConfig;
   const restoreTargetDir = stateSlots === null ? initialConfig.stateDir : join(stateSlots, RESTORED_SLOT);
   assertNoUnfinishedRestore(restoreTargetDir);
@@ -188,9 +188,9 @@ async function acquireDirectory(
 async function openIdentity(stateDir: string, directoryStatus: StateDirectoryStatus): Promise<Identity> {
   const { hadIdentity, isLossAccepted } = directoryStatus;
 
-  // If somebody has put a key into an unused directory, that identity may have had a store elsewhere. The records of
-  // that store are missing here, so the node acts as after a loss. `hadIdentity` is false for such a directory, because
-  // it is derived from the traces of a store, and not from the key file.
+  // `hadIdentity` is true if a node has created a store in this directory before. A key file without a store was
+  // therefore copied here. Its owner may have had records elsewhere, so the node acts as if it had lost records: it
+  // takes a new incarnation id, and begins a recovery without a saved member list.
   const isImportedKey = !hadIdentity && existsSync(join(stateDir, IDENTITY_FILE));
   if (isImportedKey) {
     renewIncarnation(stateDir);
@@ -274,7 +274,7 @@ async function loadStoredState(context: StoreContext, slot: number | null): Prom
   const damagedStoreFiles = listSetAsideFiles(join(stateDir, STORE_DIR));
   const watchedFiles = [resolve(stateDir, IDENTITY_FILE), storage.file];
   const stateWatch = new StateWatch({ clock: systemClock, logger }, watchedFiles);
-  // A node that has no records has at most caught up with other empty nodes, and has not joined the cluster yet.
+  // A node whose store is still empty counts as joining, because it may so far have met only other empty nodes.
   const isJoining = directoryStatus.isJoining || (!hasLostRecords && core.state.countRecords() === 0);
 
   return {
@@ -330,12 +330,12 @@ function verifySavedCertificates(
 }
 
 /**
- * Records the loss in the state directory, and then removes the damaged records from the store. The store's version
- * vector (the set of records that the node has seen) is removed too, because the other members would conclude from it
- * that this node lacks nothing.
+ * Records the loss in the state directory, and then removes the damaged records from the store. It also clears the
+ * store's version vector (the set of records that the node has seen). Otherwise the other members would conclude that
+ * this node lacks nothing.
  *
- * @param knownLoss Its field `lost` describes all damage. If an earlier loss is still unresolved, the object also has
- *   the time and the members of that loss. These take precedence over the current time and members.
+ * @param knownLoss Describes all lost records. If an earlier loss is unresolved, it also carries the `atMs` and
+ *   `members` of that loss, which are kept.
  * @param savedMembers The copy of the member list that is kept outside the store, or null if there is none.
  */
 async function recordLossAndRepair(
@@ -351,15 +351,16 @@ async function recordLossAndRepair(
     });
   }
 
-  const storeMeta = storage.load().meta ?? { sequence: 0, wallMs: 0, counter: 0, metadata: null };
-  const { metadata } = storeMeta;
+  // The header's field `metadata` encodes the member list and the version vector.
+  const storeHeader = storage.load().meta ?? { sequence: 0, wallMs: 0, counter: 0, metadata: null };
+  const { metadata } = storeHeader;
   const members = listMembersBeforeLoss(metadata, faults, savedMembers);
   const loss = { atMs: Date.now(), members, ...knownLoss };
   renewIncarnation(config.stateDir);
   writeLoss(config.stateDir, loss);
 
   const remainingMetadata = metadata === null ? null : clearVersionVector(metadata);
-  await storage.dropDamaged({ ...storeMeta, metadata: remainingMetadata });
+  await storage.dropDamaged({ ...storeHeader, metadata: remainingMetadata });
   return loss;
 }
 

@@ -42,12 +42,12 @@ export interface PeerDiscovery {
   readonly knownAddresses: KnownAddresses;
   /** The discovery by DNS, or null if no DNS name is configured. */
   readonly dnsDiscovery: DnsDiscovery | null;
-  /** Estimates how many other nodes the known addresses lead to. */
+  /** Estimates how many other nodes the configuration and DNS point to. */
   readonly countSeedNodes: () => number;
 }
 
 export function createPeerDiscovery(config: Config, core: Core, ownId: NodeId, lungs: Lungs): PeerDiscovery {
-  // `p2p` is null if P2P is disabled. `p2p.current` is the present instance of that lung, which may be replaced.
+  // `p2p` is null if P2P is disabled. That lung can be replaced at runtime, so `p2p.current` is its current instance.
   const { http, p2p } = lungs;
   const p2pAddressLookup = createP2pAddressLookup(core, lungs);
   const httpAddressLookup = createHttpAddressLookup(core, lungs);
@@ -147,13 +147,13 @@ function createP2pAddressLookup(core: Core, { http, p2p }: Lungs): AddressLookup
     {
       clock,
       isAddressKnown: (member) => {
-        // No address is needed for a member that the P2P lung does not want to link with.
+        // Returning true skips the lookup. A member outside the active view gets no P2P link, so it needs no address.
         if (p2p?.current.isInActiveView(member) === false) return true;
         return core.getPeerReports().some((peer) => peer.id === member && peer.p2p.state === 'alive');
       },
       requestAddresses: (member) => http.fetchP2pAddresses(member),
       addAddress: (address, source) => {
-        // An address is second-hand if it comes from another member than the one that it belongs to.
+        // A second-hand address is one that a third member has reported. Here the member reports its own address.
         const isSecondHand = false;
         p2p?.addAddress(address, isSecondHand, source);
       },

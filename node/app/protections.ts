@@ -15,16 +15,17 @@ import { createFile, replaceFile } from '../system/files.ts';
 
 /**
  * Maps the name of each protection to a function that returns whether it is enabled. The names are stored in the file,
- * one on each line, so they must not change. "Closed" means that access needs credentials. The operator is the holder
- * of the key that admits members to the cluster.
+ * so they must not change.
  */
 const PROTECTIONS: Readonly<Record<string, (config: Config) => boolean>> = {
   'a token for writes': ({ api }) => api.token !== null || api.tokens !== null,
   'a tokens file': ({ api }) => api.tokens !== null,
+  // "Closed" means that access needs credentials.
   'closed reads': ({ api }) => api.closedReads,
   'closed metrics': ({ api }) => api.closedMetrics,
   TLS: ({ tls }) => tls.cert !== null,
   'client certificates': ({ tls }) => tls.clientCa !== null,
+  // With an operator, only the holder of the operator's key can admit members.
   'an operator': ({ operator }) => operator !== null,
 };
 const PROTECTION_NAMES = Object.keys(PROTECTIONS);

@@ -1,9 +1,12 @@
 /**
  * Decides which settings a running node takes over when it reloads its configuration. main.ts applies the result.
  *
- * A reload on SIGHUP applies the settings of the log and the secrets, which are the API tokens, the cluster keys and
- * the TLS certificates. Every other setting needs a restart, and the node reports which of those settings have changed.
- * When a file with a secret changes, the node reloads only the secrets.
+ * There are two kinds of reload:
+ *
+ * - When a file with a secret changes, the node reloads the secrets: the API tokens, cluster keys and TLS certificates.
+ * - On SIGHUP, the node reloads the secrets and the log settings.
+ *
+ * Every other setting needs a restart, and the node reports which of those settings have changed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from '../config/config.ts';
@@ -98,13 +101,12 @@ function assertTokenNotTruncated(current: Config, requested: Config): void {
 }
 
 /**
- * Takes over the new API tokens. A reload may begin to require a token for reads or metrics, as happens when a tokens
- * file is first added. Lifting such a requirement, or removing all tokens, needs a restart, so that an accidental edit
- * cannot expose a running node.
+ * Takes over the new API tokens. A reload can add the requirement that reads or metrics need a token. Lifting that
+ * requirement or removing all tokens needs a restart, so that an accidental edit cannot expose a running node.
  */
 function mergeApiSettings(current: Config['api'], requested: Config['api']): Config['api'] {
+  // `token` is the single token of AETHEL_API_TOKEN. `tokens` are the tokens from the tokens file.
   const removesAllTokens = requested.token === null && requested.tokens === null;
-  // `token` is the single token of AETHEL_API_TOKEN, and `tokens` are the tokens with roles from the tokens file.
   const { token, tokenFile, tokens, tokensFile } = removesAllTokens ? current : requested;
 
   // "Closed" means that a token is required.

@@ -55,9 +55,11 @@ export function setCompilerFlags(): void {
 }
 
 /**
- * Keeps one of the internal objects that `process.nextTick` creates alive. If no such object survives a full garbage
- * collection, V8 discards their hidden class, and every later call of `process.nextTick` takes five times as long.
- * Without this function, that happens in half of all starts, and reduces the request throughput by an eighth.
+ * Keeps `process.nextTick` fast, by keeping alive one of the internal objects that it creates.
+ *
+ * If no such object survives a full garbage collection, V8 forgets the layout (hidden class) of these objects. Every
+ * later call of `process.nextTick` then takes five times as long. Without this function, that happens in half of all
+ * starts, and reduces the request throughput by an eighth.
  *
  * Call this function before the first full collection.
  */

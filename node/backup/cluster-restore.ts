@@ -90,7 +90,8 @@ export async function restoreCluster(
   await writer.flush();
   const written = writer.acceptedCount;
 
-  // These keys existed at the time of the backup, but the node could not read their values. They must not be deleted.
+  // The backup omits these keys because their values were unreadable when it was made. The keys did exist, so they must
+  // not be deleted.
   for (const key of content.omittedKeys) currentFingerprints.delete(key);
 
   if (options.shouldDeleteOtherKeys) {
@@ -112,6 +113,9 @@ export async function restoreCluster(
  * Yields one record for each key that clients wrote, and skips the keys that are reserved for the cluster itself. If a
  * key has several conflicting records, the record that wins the conflict is yielded. Those winners are fetched in a
  * second pass over the file, because their values may not fit in memory.
+ *
+ * @param content An index of the backup's live records, which are those that no later record has replaced. This
+ *   function removes each record from the index as it reads the record.
  */
 async function* readWinningRecords(
   file: BackupFile,
@@ -123,9 +127,8 @@ async function* readWinningRecords(
     const winnerSoFar = conflictWinners.get(record.key);
     const isOnlyRecordOfKey = winnerSoFar === undefined && content.countRecords(record.key) === 1;
 
-    // `content` starts with the backup's live records, which are those that no later record has replaced. So `remove`
-    // returns false for a replaced record, and for a second copy of a record. It also lowers the count that is read
-    // above.
+    // `remove` returns false for a replaced record or a duplicate. It lowers the key's record count, so it must come
+    // after `countRecords`.
     const isLive = content.remove(record);
     if (!isLive || isReserved(record.key)) continue;
 

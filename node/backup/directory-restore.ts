@@ -105,7 +105,7 @@ export async function restoreDirectory(
   renameSync(join(stateDir, RESTORE_DRAFT_DIR), storePath);
   flushDirectory(stateDir);
 
-  // The marker file records that the directory has a store. A report that the earlier store was lost is obsolete now.
+  // The marker file records that the directory has a store. `removeLoss` deletes any note that the old store was lost.
   writeStoreMarker(stateDir);
   removeLoss(stateDir);
   return { recordCount: newStore.recordCount, oldStorePath };
@@ -175,7 +175,8 @@ async function appendToAuditLog(
 
 /** Verifies the backup in a first pass, and copies its records into a new store in a second pass. */
 async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<TemporaryStore> {
-  const content = await verifyBackup(file);
+  // The first pass returns an index of the backup's live records, which are those that no later record has replaced.
+  const liveRecordIndex = await verifyBackup(file);
 
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   const temporaryPath = join(stateDir, RESTORE_DRAFT_DIR);
@@ -191,9 +192,8 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
     for await (const part of readBackupParts(file)) {
       if (part.type !== 'records') continue;
 
-      // `content` holds the live records that the first pass has found. `remove` returns true only for those records,
-      // and only once for each. Replaced records and second copies are therefore skipped.
-      const liveRecords = part.records.filter((record) => content.remove(record));
+      // `remove` returns whether the record was in the index. This skips replaced records and duplicates.
+      const liveRecords = part.records.filter((record) => liveRecordIndex.remove(record));
       auditEndRecords.push(...liveRecords.filter(isAuditEndRecord));
       for (const record of liveRecords) {
         lastSerial += 1;
@@ -213,12 +213,12 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
   }
 
   // The second pass removes every record that the first pass found, unless the file changed in between.
-  if (content.keyCount > 0)
+  if (liveRecordIndex.keyCount > 0)
     throw new BackupError(
       'the backup was changed while it was read, so nothing was restored; make sure that ' +
         'no program writes to the backup file, then restore again',
     );
-  return { recordCount: lastSerial, note: content.note, auditEndRecords };
+  return { recordCount: lastSerial, note: liveRecordIndex.note, auditEndRecords };
 }
 
 /** Returns whether the author of this record uses it to publish the last line of its own audit log. */

@@ -56,7 +56,6 @@ export class PartialDownload {
     const progressByAuthor = new Map<NodeId, AuthorProgress>();
     for await (const records of readResumableRecords(this.#listAttemptFiles())) {
       for (const record of records) {
-        // A record's dot is the pair that identifies it.
         const { author, sequence } = record.dot;
         const progress = progressByAuthor.get(author) ?? { highestSequence: 0, recordCount: 0 };
         progressByAuthor.set(author, {
@@ -82,9 +81,10 @@ export class PartialDownload {
    * Assembles and verifies the backup after an attempt has completed, and moves it to its destination. The directory of
    * attempts is removed, whether or not the backup is valid.
    *
-   * @param isResumed True if the last attempt requested only the records that earlier attempts lacked. The number of
-   *   files does not show this, because another command may have deleted the earlier files in the meantime.
-   * @param destination The path of the finished backup. It must be in the same directory as FILE, the default.
+   * @param isResumed True if the last attempt requested only the records that earlier attempts lacked. This cannot be
+   *   inferred from the files, because another command may have deleted the earlier ones.
+   * @param destination The path of the finished backup. The default is FILE. Any other path must be in the same
+   *   directory.
    * @returns The error that makes the backup invalid, or null if the backup is valid and has been moved.
    */
   async finish(isResumed: boolean, destination = this.#backupPath): Promise<CodecError | null> {
@@ -134,9 +134,9 @@ export class PartialDownload {
 }
 
 /**
- * Yields the records that a later attempt can build on. A node first sends its records in the order of their authors
- * and sequence numbers. That order ends at the first `anew` part, with which the node starts to resend keys that
- * changed during the backup, so the rest of each file is ignored.
+ * Yields the records that a later attempt can build on. Resuming needs records that are sorted by author and sequence
+ * number, and only the beginning of each file is sorted. From the first part of type `anew`, the node resends keys that
+ * changed during the backup, so the rest is ignored.
  */
 async function* readResumableRecords(
   attemptFiles: readonly string[],
@@ -181,7 +181,8 @@ async function* assembleBackup(
     yield writer.encodeRecords(missingRecords);
   }
 
-  // The part `omitted` lists the keys that the node could not read. `end` holds the node's signed note on its state.
+  // Copy all parts except `held`. `omitted` lists the keys that the node could not read, and `end` has the node's
+  // signature.
   for await (const part of readBackupParts(lastAttempt)) {
     if (part.type === 'anew') yield writer.encodeSupersededKeys(part.paths);
     if (part.type === 'records') yield writer.encodeRecords(part.records);

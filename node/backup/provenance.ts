@@ -21,7 +21,7 @@ export interface SalvageSource {
   readonly bit: bigint;
   /** The nodes that the source mentions. */
   readonly nodes: Set<NodeId>;
-  /** True if the source has a client's record or a certificate, so that merging it into another cluster does harm. */
+  /** Whether the source has a client's record or a certificate. */
   hasContent: boolean;
   /** The source holds nothing newer than this time, in ms since the epoch. Infinity means that the time is unknown. */
   latestTimeMs: number;
@@ -33,7 +33,7 @@ export interface UncertainValues {
   readonly doubtful: readonly string[];
   /** The keys whose values are in a backup, but not in the intact part of any store. */
   readonly fromBackup: readonly string[];
-  /** The keys whose values are missing from a source that is recent enough to have replaced them. */
+  /** The keys whose values are missing from another source, which is recent enough to have replaced them. */
   readonly fromOlderSource: readonly string[];
   /** The members whose certificates are uncertain for one of the reasons above. They may have been revoked. */
   readonly members: readonly NodeId[];
@@ -150,18 +150,20 @@ export class Provenance {
     if (holders.length === 0) return ['doubtful'];
 
     const isInStore = holders.some(isStore);
+    // If stores were salvaged but only backups hold the record, no further reason is needed.
     if (!isInStore && this.#sources.some(isStore)) return ['fromBackup'];
 
     const newestHolderTimeMs = Math.max(...holders.map((holder) => holder.latestTimeMs));
     const mayHaveReplacedRecord = (source: SalvageSource): boolean => {
       if (holders.includes(source)) return false;
-      // Any store that was in use after the write may have replaced the record. That is so even if a holder was in use
-      // for longer, because the holder's node may have been cut off from the cluster.
+      // Any store that was in use after the write may have replaced the record. A newer holder does not rule that out,
+      // because its node may have been cut off from the cluster.
       if (isStore(source)) return source.latestTimeMs >= writtenAtMs;
-      // A record that is missing from an older backup means nothing, so the backup must be as new as all holders.
+      // A backup counts only if it is at least as new as every holder.
       return source.latestTimeMs >= newestHolderTimeMs;
     };
 
+    // A record that is in no store gets here only if all sources are backups.
     const reasons: UncertaintyReason[] = isInStore ? [] : ['fromBackup'];
     if (this.#sources.some(mayHaveReplacedRecord)) reasons.push('fromOlderSource');
     return reasons;

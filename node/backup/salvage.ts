@@ -1,7 +1,9 @@
 /**
- * Merges what is left of damaged stores (the nodes' databases), and any backups, into one state, for `aethel salvage`
- * (ADR 19). The records are merged by the same rules as in a running node, so a delete or a newer version from any
- * source wins. To save memory, the large values of a store stay in its file until the result is written.
+ * Implements `aethel salvage`, which merges what is left of damaged stores (the nodes' databases), and any backups,
+ * into one state. The records are merged by the same rules as in a running node, so a delete or a newer version from
+ * any source wins. To save memory, large values stay in their store's file until the result is written.
+ *
+ * @see docs/adr/0019-storage.md
  */
 import { randomBytes } from 'node:crypto';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
@@ -16,8 +18,8 @@ import { Provenance, type SalvageSource, type UncertainValues } from './provenan
 import type { LocatedRecord, StoreFile } from './store-file.ts';
 
 /**
- * The current time that the merge assumes. A merge normally refuses records whose timestamps are too far ahead of the
- * current time. This time turns that check off, because a node has already accepted each of the records.
+ * A merge refuses records whose timestamps are too far ahead of the current time. Passing this value as the current
+ * time turns that check off. That is safe, because a node has already accepted each of the records.
  */
 const FAR_FUTURE_MS = 2 ** 47;
 
@@ -108,7 +110,8 @@ export class Salvage {
 
   /** Yields the bytes of a backup of the merged state. */
   createBackup(): AsyncGenerator<Uint8Array, void, undefined> {
-    // `writeBackup` is made for a running node. This stub stands for a node whose state is on disk and never changes.
+    // `writeBackup` expects the driver of a running node. This stub reports that the state is on disk and never
+    // changes.
     const driver = {
       failure: null,
       getNow: () => ({ wallMs: Date.now(), monotonicMs: 0 }),
@@ -155,7 +158,9 @@ export class Salvage {
     return this.state.merge(record, FAR_FUTURE_MS) === 'fresh';
   }
 
-  /** Empties the state's list of changes, and drops the locations of the records that have been replaced. */
+  /**
+   * Drops the locations of the records that newer records have replaced. Draining the changes also frees their memory.
+   */
   #forgetReplacedRecords(): void {
     const removedSerials = this.state.drainChanges()?.remove ?? [];
     for (const serial of removedSerials) this.#largeRecordLocations.delete(serial);

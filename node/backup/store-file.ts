@@ -133,8 +133,8 @@ export class StoreFile {
   /** The ranges of serial numbers that the damage hides, in ascending order. */
   readonly #gaps: SerialRange[] = [];
   /**
-   * The start of the final gap, which hides this serial number and all higher ones. The value 0 means that any record
-   * may be missing, and Infinity means that there is no final gap.
+   * The damage may also hide every serial number from some point on, which is called the final gap. This is where it
+   * starts. 0 means that any record may be missing, and Infinity means that there is no final gap.
    */
   #finalGapStart = Infinity;
   #readableEntryCount = 0;
@@ -189,8 +189,7 @@ export class StoreFile {
     const isLatestTransaction = olderMeta?.transactionId === newestMeta.transactionId - 1;
     if (!isLatestTransaction) this.#finalGapStart = this.#highestSerial + 1;
 
-    // Unless `damage.entries` is 0, the tree had a different number of entries than its meta page states. If no gap
-    // explains that difference, any record may be missing.
+    // If the number of entries is wrong, but no gap explains that, then any record may be missing.
     const hasUnexplainedDamage = this.damage.entries !== 0 && this.#gaps.length === 0;
     if (hasUnexplainedDamage) this.#finalGapStart = 0;
   }
@@ -243,8 +242,8 @@ export class StoreFile {
         continue;
       }
 
-      // A record outside the gaps is not lost, so it is skipped. The exception is a tombstone, which is the record of a
-      // delete. An outdated tombstone does no harm, and may replace an outdated value that the scan also finds.
+      // A record outside the gaps is not lost, so it is skipped. Tombstones (the records of deletes) are always kept,
+      // because they stop an outdated value that the scan finds from coming back.
       const offset = windowStart + position;
       const isTombstone = record.value === null;
       if (isTombstone || !offsetsOutsideGaps.has(offset)) strayRecords.push({ record, offset });

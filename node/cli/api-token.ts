@@ -20,7 +20,7 @@ import { replaceFile } from '../system/files.ts';
  */
 export function ensureTokenFile(file: string, env: Env): KeygenOutcome | 'changed' {
   const configuredToken = readConfiguredToken(env);
-  // A random token has the same form as a cluster key, so the function for key files can create it.
+  // This creates a missing file with a random key, which also serves as a token.
   const outcome = ensureKeyFile(file);
   if (configuredToken === null) return outcome;
 
@@ -44,6 +44,8 @@ function readConfiguredToken(env: Env): string | null {
   const throwProblem = (name: string, problem: string): never => {
     throw new KeygenError(`${name} ${problem}`);
   };
+
+  // `readSecret` is called only to validate the token. Even a warning is treated as an error.
   const secret = readSecret('AETHEL_API_TOKEN', {
     env: { AETHEL_API_TOKEN: value },
     files: realFileSystem,

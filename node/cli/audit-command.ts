@@ -24,7 +24,7 @@ import { escapeInvisibleCharacters } from './entry-commands.ts';
 import { fetchNodeStatus } from './node-commands.ts';
 import { readLocalSetting } from './settings.ts';
 
-/** The hash that the cluster knows may lag behind the log by up to this many lines. */
+/** The published hash may be up to this many lines behind the end of the log. */
 const MAX_UNPUBLISHED_LINES = 20;
 
 export const AUDIT_COMMAND: Command = {
@@ -94,6 +94,7 @@ function checkEndOfLog(
   if (!hasPublishedLine) {
     problems.push({
       text: 'the last lines are missing: the cluster recorded a different last line',
+      // The id with which an operator can acknowledge this gap.
       gap: report.computeTrailingGapId(publishedHash),
     });
   }
@@ -105,8 +106,8 @@ function checkEndOfLog(
 }
 
 /**
- * Returns whether one of the last lines follows the line with the given hash. That is normal while the latest actions
- * have not reached the cluster yet.
+ * Returns whether the line with the given hash is near the end of the log, but is not the last line. That is normal
+ * while the hash of the last line has not been published yet.
  */
 function hasRecentLineAfter(logText: string, lineHash: string): boolean {
   const recentLines = logText.trimEnd().split('\n').slice(-MAX_UNPUBLISHED_LINES);

@@ -127,7 +127,7 @@ async function runVerify(context: CommandContext): Promise<number> {
     context.printResult(lines.join('\n'), {
       valid: true,
       keys: size,
-      // Unlike `keys`, this count includes deleted keys and the keys that the cluster uses internally.
+      // `paths` counts all keys, including deleted keys and those that the cluster uses internally.
       paths: content.keyCount,
       root,
       timestamp,
@@ -148,7 +148,10 @@ async function runRestore(context: CommandContext): Promise<undefined> {
     (option) => context.hasFlag(option) || context.getOption(option) !== undefined,
   );
   if (!isClusterRestore && clusterOnlyOption !== undefined)
-    throw new CommandError(`--${clusterOnlyOption} works only with --cluster`);
+    throw new CommandError(
+      `--${clusterOnlyOption} works only with --cluster. Add --cluster to restore the backup into a running cluster, ` +
+        `or omit --${clusterOnlyOption} to restore it into the local state directory.`,
+    );
   if (isClusterRestore && context.hasFlag('replace'))
     throw new CommandError(
       '--replace and --cluster exclude each other; use --replace for a ' +
@@ -193,9 +196,10 @@ async function restoreIntoStateDirectory(context: CommandContext, file: BackupFi
 
 async function runImport(context: CommandContext): Promise<undefined> {
   const writer = new BatchWriter(createClusterClient(context));
-  let expired = 0;
+  let expiredCount = 0;
 
   await runWithRereadableInput(context.args[0] ?? '', async (file) => {
+    // `file` is either a path, or a function that opens a new stream.
     const openListing = typeof file === 'string' ? () => openInput(file) : file;
 
     for await (const _entry of parseListing(openListing())) {
@@ -204,16 +208,16 @@ async function runImport(context: CommandContext): Promise<undefined> {
 
     for await (const entry of parseListing(openListing())) {
       const hasExpired = (entry.expiresAt ?? Infinity) <= Date.now();
-      if (hasExpired) expired += 1;
+      if (hasExpired) expiredCount += 1;
       else await writer.add(entry);
     }
   });
   await writer.flush();
 
   const written = writer.acceptedCount;
-  context.printResult(`${written} keys written, ${expired} expired`, {
+  context.printResult(`${written} keys written, ${expiredCount} expired`, {
     written,
-    expired,
+    expired: expiredCount,
     refused: writer.refusedKeys,
   });
   assertNoneRefused(writer.refusedKeys);
@@ -248,9 +252,10 @@ function createClusterClient(context: CommandContext): ClusterClient {
 }
 
 /**
- * Returns the directory into which the backup is restored. Replicas that share a volume each have a *slot*, a
- * subdirectory of AETHEL_STATE_SLOTS. The backup then goes into the first slot, and the other replicas fetch the data
- * from the replica that takes this slot.
+ * Returns the directory into which the backup is restored. This is usually AETHEL_STATE_DIR.
+ *
+ * If several nodes share a volume, AETHEL_STATE_SLOTS names a directory with one subdirectory (a *slot*) for each node.
+ * The backup then goes into the first slot. The node in that slot later passes the data on to the others.
  */
 function chooseStateDirectory(shouldReplaceStore: boolean): string {
   assertValidSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
@@ -258,7 +263,7 @@ function chooseStateDirectory(shouldReplaceStore: boolean): string {
   if (slotsDir === null) return readLocalSetting('AETHEL_STATE_DIR') ?? '';
 
   const names = existsSync(slotsDir) ? readdirSync(slotsDir) : [];
-  // The backup goes into `slot-0`. Any slot with a higher number belongs to another replica.
+  // The backup goes into `slot-0`. Any slot with a higher number belongs to another node.
   const hasOtherSlots = names.some((name) => /^slot-[1-9]/.test(name));
   if (hasOtherSlots && !shouldReplaceStore) {
     throw new CommandError(

@@ -15,7 +15,7 @@ import { WATCH_COMMAND } from './watch-command.ts';
 /**
  * Returns the definitions of all commands.
  *
- * @param runNode Starts a node, and resolves when the node has stopped.
+ * @param runNode Starts a node in this process.
  */
 export function createCommands(runNode: () => Promise<void>): readonly Command[] {
   const commands: readonly Command[] = [

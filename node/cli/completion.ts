@@ -39,9 +39,9 @@ function createScript(commands: readonly Command[], shell: string): string {
 
   // zsh runs the same script as bash, through its compatibility layer.
   const setUpLines = shell === 'zsh' ? ['autoload -U +X bashcompinit && bashcompinit'] : [];
-  // The script joins the words between `aethel` and the cursor in `before`, with a space after each word. The `case`
-  // statement chooses the words that may follow them. `compgen` then keeps those that begin with what the user has
-  // typed so far.
+  // In the script, `before` holds the words between `aethel` and the cursor, followed by a space. For `aethel key ad`,
+  // it is "key ". If there are no such words, `${before# }` removes the lone space. The `case` statement chooses the
+  // words that may follow, and `compgen` keeps those that begin with the word at the cursor ("ad").
   return [
     ...setUpLines,
     '_aethel() {',
@@ -73,6 +73,7 @@ function collectSuggestions(commands: readonly Command[]): ReadonlyMap<string, R
       suggestions.set(typedWords, nextWords);
     }
 
+    // `flags` is an option as the help shows it. Only its long name, such as `--json`, is suggested.
     const longOptions = listCommandOptions(command).flatMap(([flags]) => /--[a-z-]+/.exec(flags) ?? []);
     suggestions.set(command.name, new Set([...longOptions, '--help']));
   }

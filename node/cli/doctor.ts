@@ -113,7 +113,7 @@ function checkLocalSettings(isRemoteNode: boolean): readonly DoctorFinding[] {
 
   const problemFindings = problems.map((problem) => createSettingsFinding(problem, { isFine: false }));
   const warningFindings = warnings.map((warning) => {
-    // Every warning about a certificate concerns its period of validity. That leads to an outage, so it is a problem.
+    // A warning about a certificate means that it is invalid or will expire soon, so it counts as a problem.
     const isAboutCertificate = CERTIFICATE_SETTING_PATTERN.test(warning.name);
     return createSettingsFinding(warning, { isFine: !isAboutCertificate });
   });
@@ -254,7 +254,7 @@ function checkVersions(reference: ProbeResult, peers: readonly ProbeResult[]): r
 
 /** Checks the disk that holds the state directory. Returns an empty list if that directory is not on this machine. */
 function checkDiskSpace(): readonly DoctorFinding[] {
-  // Both settings are paths. The first names a shared directory that holds one state directory (slot) for each replica.
+  // Both settings are paths. AETHEL_STATE_SLOTS names a directory in which several nodes keep their state directories.
   const candidates = [readLocalSetting('AETHEL_STATE_SLOTS'), readLocalSetting('AETHEL_STATE_DIR')];
   const directory = candidates.find((path) => path !== null && existsSync(path)) ?? null;
   if (directory === null) return [];

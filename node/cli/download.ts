@@ -35,9 +35,10 @@ export interface DownloadResult {
 }
 
 /**
- * Writes a backup to standard output, without verifying the signatures of its records. There are two reasons not to
- * verify. The command usually runs in the node's container, so it would take memory from the node. It would also read
- * more slowly, and a node aborts a backup whose reader is too slow.
+ * Writes a backup to standard output. The signatures of its records are not verified, for two reasons:
+ *
+ * - The command usually runs in the node's container, so verifying would take memory from the node.
+ * - Verifying slows the download, and a node aborts a backup whose reader is too slow.
  */
 export async function printBackup(context: CommandContext): Promise<DownloadResult> {
   const response = await requestBackup(context, BACKUP_PATH);
@@ -153,7 +154,8 @@ async function requestBackup(context: CommandContext, path: string): Promise<Inc
         'keep the earlier backups, and take a backup from another node with --at',
     );
 
-  // A node that is full stops accepting the records of other members, and therefore marks its backups as incomplete.
+  // A node that has reached its storage limit stops accepting the records of other members. It then marks its backups
+  // as incomplete.
   const isNodeFull = 'aethel-incomplete' in response.headers;
   if (!isNodeFull || context.hasFlag('incomplete')) return response;
 
@@ -186,8 +188,8 @@ async function* readCheckedChunks(
 }
 
 /**
- * Returns whether the error comes from the local file system, so that a retry would not fix it. Node.js sets `path` on
- * the errors of file operations, but not on those of writes to an open file, such as a full disk.
+ * Returns whether the error comes from the local file system, so that a retry would not fix it. Most such errors have a
+ * `path` property. An error for a full disk has none, so it is recognised by its code.
  */
 function isLocalFileError(error: unknown): boolean {
   return error instanceof Error && ('path' in error || OUT_OF_SPACE_CODES.has(getErrorCode(error)));

@@ -98,8 +98,8 @@ export async function writeEntries(
 }
 
 /**
- * Writes one entry, and returns whether the node accepted it. This request may succeed for a value that a batch cannot
- * carry. The node limits how deeply a request body is nested, and a batch adds two levels of nesting.
+ * Writes one entry, and returns whether the node accepted it. A deeply nested value may be accepted here although it
+ * was refused in a batch, because a batch adds two levels of nesting and the node limits the depth.
  */
 async function writeSingleEntry(client: NodeClient, entry: KeyValueEntry): Promise<boolean> {
   const { status } = await client.request(ENTRY_API_PATH, {
@@ -108,6 +108,7 @@ async function writeSingleEntry(client: NodeClient, entry: KeyValueEntry): Promi
     expectedStatuses: ENTRY_REFUSAL_STATUSES,
   });
 
+  // An entry with the value null deletes its key.
   const wasAlreadyDeleted = entry.value === null && status === STATUS_NOT_FOUND;
   return wasAlreadyDeleted || !ENTRY_REFUSAL_STATUSES.includes(status);
 }

@@ -88,6 +88,7 @@ export const ENTRY_COMMANDS: readonly Command[] = [
   {
     name: 'list',
     summary: 'print keys with their values, in the order of the keys',
+    // The command stops quietly if the reader of its output exits, as in `aethel list | head`.
     onClosedPipe: 'stop',
     needsNode: true,
     options: [
@@ -359,10 +360,10 @@ async function readInput(file: string): Promise<Buffer> {
   try {
     if (file !== '-') return await readFile(file);
 
-    // If standard input is a directory, its stream is silently empty. A direct read throws the error that we want.
+    // Streaming a directory gives no data and no error. `readFileSync` throws EISDIR, which is reported below.
     if (fstatSync(STDIN_DESCRIPTOR).isDirectory()) return readFileSync(STDIN_DESCRIPTOR);
 
-    // Standard input may be non-blocking, and a synchronous read would then fail whenever the pipe is empty.
+    // `readFileSync` is unsuitable here, because it fails on a non-blocking pipe that is momentarily empty.
     return await buffer(process.stdin);
   } catch (error) {
     throw new CommandError(

@@ -61,8 +61,8 @@ export async function changeKey(
 
   let releaseLock: (() => void) | undefined;
   try {
-    // The timeout is 0, so the command fails instead of waiting for the lock. A second `key use` that waited for the
-    // first would undo it.
+    // With a timeout of 0, the command fails if the file is locked. It must not wait, because `key use` swaps the two
+    // keys, so a second `key use` would undo the first.
     releaseLock = lockFile(file, 0);
 
     // The keys are read again, because another command may have changed them before the lock was taken.
@@ -81,6 +81,7 @@ export async function changeKey(
   }
 }
 
+/** Reads the key that the nodes use (`own`), and the second key that they also accept, if there is one. */
 function readClusterKeys(file: string): ClusterKeys {
   const secret = readKeyFile(file);
   const keyInUse = deriveClusterKey({ bytes: secret.bytes });

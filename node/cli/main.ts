@@ -43,8 +43,8 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
 }
 
 /**
- * Handles a failed write to standard output. If the reader has closed the pipe, the command's policy applies: without a
- * policy the command continues, and with `stop` it exits normally. In all other cases, the process exits with an error.
+ * Handles a failed write to standard output by exiting with an error. A closed pipe is the exception: the command
+ * continues if it has no policy, and exits normally if its policy is `stop`.
  */
 function handleStdoutError(error: unknown, closedPipePolicy: Command['onClosedPipe']): void {
   if (getErrorCode(error) === 'EPIPE') {

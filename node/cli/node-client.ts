@@ -162,7 +162,12 @@ export class NodeClient {
   }
 
   #createRefusedError(status: number, body: string): CommandError {
-    return new RefusedError(`${this.url} refused (${status}): ${describeErrorBody(body)}`, status);
+    const message = `${this.url} refused (${status}): ${describeErrorBody(body)}`;
+
+    // The node's own advice is about HTTP headers, which the user of this program cannot set.
+    const isUnauthorized = status === 401;
+    const tokenAdvice = 'To send a token with this command, set AETHEL_API_TOKEN or pass --token-file.';
+    return new RefusedError(isUnauthorized ? `${message} ${tokenAdvice}` : message, status);
   }
 
   /** Explains why a request got no response, with advice for the common TLS mistakes. */

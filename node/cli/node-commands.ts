@@ -69,7 +69,7 @@ export async function fetchNodeStatus(client: NodeClient): Promise<StatusRespons
 
 /**
  * Fetches the status with the complete list of members. Nodes of versions 1.0 and 2.0 reject the parameter `members`.
- * For those, this returns the ordinary status, which lists the peers and up to 64 absent members.
+ * For those, this returns the ordinary status, whose list of members may be incomplete.
  */
 async function fetchStatusWithAllMembers(client: NodeClient): Promise<StatusResponse> {
   const response = await client.request('/api/lattice/p2p/status?members=all', {
@@ -103,6 +103,7 @@ function formatStatus(status: StatusResponse): string {
     `${reachedPeers.length} of ${peers.length} peers, ${divergedPeers.length} with another root`,
   ]);
 
+  // `w=` is the parameter with which a client chooses how many members must acknowledge a write.
   if (members !== undefined)
     rows.push(['members', `${members.counted} count for w=, a majority is ${members.needed_majority}`]);
   for (const zone of members?.zones ?? [])
@@ -120,7 +121,8 @@ function formatMembers(status: StatusResponse): string {
   const countingIds = countingList === undefined ? undefined : new Set(countingList);
 
   const describeCounting = (peerId: string): string => {
-    // This time is undefined for a member that is present, and null for an absent member that has stopped counting.
+    // An absent (offline) member keeps counting until `counts_until`, which becomes null once that time is over.
+    // `countsUntilMs` is undefined if the member is not absent.
     const countsUntilMs = absentMembers.get(peerId)?.counts_until;
     if (countsUntilMs === null || countingIds?.has(peerId) === false) return 'no';
     return countsUntilMs === undefined ? 'yes' : `until ${formatIsoTime(countsUntilMs)}`;
@@ -148,8 +150,7 @@ function formatMembers(status: StatusResponse): string {
     addRow(cells, peer.zone);
   }
 
-  // The last rows list the members to which the node has no connection. These are the members that it knows only from a
-  // backup, and most members of a large cluster.
+  // The last rows list the members to which the node has no connection. In a large cluster, that is most members.
   const unconnectedIds = new Set([...(countingIds ?? []), ...absentMembers.keys()]);
   for (const peer of status.peers) unconnectedIds.delete(peer.peer_id);
   for (const peerId of unconnectedIds) addRow([peerId, '-', '-', '-', 'unknown', describeCounting(peerId)]);

@@ -1,8 +1,9 @@
 /**
- * Implements `aethel operator init` and `aethel member admit|revoke|forget`, with which an operator decides which nodes
- * are members of the cluster. Each decision is a *certificate*, a record that is signed with the operator's key. That
- * key is kept in a directory that no node uses. A node that has AETHEL_OPERATOR_KEY set accepts only the decisions that
- * this key signed (ADR 35).
+ * Implements `aethel operator init` and `aethel member admit|revoke|forget`. With these commands, an operator decides
+ * which nodes are members of the cluster.
+ *
+ * A *certificate* is such a decision, signed with the operator's private key. If AETHEL_OPERATOR_KEY is set on a node,
+ * the node accepts only decisions that this operator has signed (ADR 35).
  */
 import { CertifyResponse } from '../http/schemas.ts';
 import { IdentityError, OperatorError } from '../errors.ts';
@@ -40,7 +41,7 @@ export async function changeMembership(
   send: (body: string) => Promise<string>,
 ): Promise<number> {
   const nodeIds = peerIds.map(parsePeerId);
-  // The HTTP API calls the action `word`.
+  // `word` is the HTTP API's name for the action, for example `{ word: 'admit', members: [...] }`.
   const body =
     keyDirectory === null
       ? { word: action, members: nodeIds }
@@ -48,6 +49,7 @@ export async function changeMembership(
 
   const responseText = await send(JSON.stringify(body));
   const response = CertifyResponse.parse(JSON.parse(responseText));
+  // `admitted` counts all current members, whatever the action was.
   return response.admitted;
 }
 

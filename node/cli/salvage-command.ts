@@ -123,7 +123,7 @@ async function mergeSources(context: CommandContext, salvage: Salvage): Promise<
     }
   }
 
-  // Stray records are those in the free and damaged pages of the stores.
+  // A store's free and damaged pages may still hold readable records, which are called stray records.
   await salvage.addStrayRecords();
   return { stores, backupsByPath };
 }
@@ -140,20 +140,19 @@ function assertOneCluster(pathsByCluster: readonly (readonly string[])[]): void 
 }
 
 function getConfiguredStateDirectory(): string {
+  // A node keeps its state in AETHEL_STATE_DIR. If several replicas share a volume, AETHEL_STATE_SLOTS names that
+  // volume instead, and each replica has a subdirectory (a slot) in it.
   assertValidSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
   return readLocalSetting('AETHEL_STATE_SLOTS') ?? readLocalSetting('AETHEL_STATE_DIR') ?? '';
 }
 
-/**
- * Returns the source itself if it is a file, and the store files in it if it is a directory. The directory may be a
- * store, a node's state directory, or a volume that holds the state directories (*slots*) of several replicas.
- */
+/** Returns the source itself if it is a file, and the store files in it if it is a directory. */
 function listSourceFiles(source: string): readonly string[] {
   const stats = statSync(source, { throwIfNoEntry: false });
   if (stats?.isFile() === true) return [source];
 
-  // The three alternatives in braces are these three kinds of directory. The final `*` also matches the damaged store
-  // files that a node has renamed and set aside.
+  // The pattern finds `data.mdb` in a store's own directory, `store/data.mdb` in a node's state directory, and
+  // `slot-1/store/data.mdb` in a shared volume. The final `*` also matches damaged files that a node has renamed.
   const isDirectory = stats?.isDirectory() === true;
   const names = isDirectory ? globSync('{,store/,slot-*/store/}data.mdb*', { cwd: source }) : [];
   if (names.length === 0)
@@ -166,13 +165,13 @@ function listSourceFiles(source: string): readonly string[] {
 }
 
 /**
- * Opens the file as a backup, or returns null if the file is a store. If its first bytes are damaged, the file counts
- * as a backup if it contains records in the format of a backup.
+ * Opens the file as a backup, or returns null if the file is a store. A file whose header is damaged counts as a backup
+ * when it contains records in the backup format.
  */
 async function tryOpenBackup(file: StoreFile): Promise<OpenedBackup | null> {
   const firstBytes = file.read(0, BACKUP_HEADER_PREFIX.length).toString('latin1');
   const hasBackupHeader = firstBytes === BACKUP_HEADER_PREFIX;
-  // An intact store begins with a meta page of its database, LMDB.
+  // A store is an LMDB database, whose header is called a meta page.
   if (!hasBackupHeader && file.hasMetaPage) return null;
 
   try {
@@ -189,8 +188,8 @@ async function writeBackupFile(salvage: Salvage, path: string): Promise<void> {
   const temporaryPath = `${path}.${process.pid}.tmp`;
   process.once('exit', () => rmSync(temporaryPath, { force: true }));
 
-  // The writes are synchronous so that the handler above runs after Ctrl-C. If an asynchronous write were pending at
-  // that moment, the process would end without running its exit handlers (see end-process.ts).
+  // The writes are synchronous, because a pending asynchronous write would make the process skip the exit handler above
+  // after Ctrl-C (see end-process.ts).
   for await (const chunk of salvage.createBackup()) appendFileSync(temporaryPath, chunk, { mode: 0o600 });
   // This empty write flushes the file to disk.
   writeFileSync(temporaryPath, '', { flag: 'a', flush: true });
@@ -220,7 +219,7 @@ function createJsonReport(
 /** Returns the JSON that describes the damage of a backup, or null if the backup is intact. */
 function toDamageJson({ damage, note }: OpenedBackup): object | null {
   if (damage === null) return null;
-  // The signed note at the end of a backup states how many keys the backup should have.
+  // A backup ends with a signed `note`, whose `size` is the number of keys that the backup should have.
   return { reason: damage.reason, is_complete: damage.isComplete, signed_keys: note?.size ?? null };
 }
 
@@ -238,6 +237,7 @@ function formatTextReport(sources: SourceFiles, keyCount: number, uncertainValue
 
 function describeStore(store: StoreFile): string {
   const { pages: badPages, keys: damagedKeys, entries: unreadableCount } = store.damage;
+  // `unreadableCount` is null if the number of unreadable entries is unknown.
   if (badPages.length === 0 && unreadableCount === 0) return `${store.path}: all records are readable`;
 
   const parts = [`${unreadableCount ?? 'an unknown number of'} entries are damaged or unreadable`];
@@ -252,7 +252,7 @@ function describeBackup(path: string, { damage, note }: OpenedBackup): string {
   const summary = `${path}: the backup is damaged (${damage.reason})`;
   if (damage.isComplete) return `${summary}, but all of its records were recovered`;
 
-  // The signed note at the end of a backup states how many keys the backup should have.
+  // `note` is null if the end of the backup could not be read.
   const loss =
     note === null
       ? 'the end of the file is lost, so records may be missing'

@@ -57,7 +57,8 @@ export function createNodeClient(getOption: CommandContext['getOption']): NodeCl
   const urlOption = getOption('at');
   const url = urlOption === undefined ? getLocalNodeUrl(inspection) : parseUrlOption(urlOption);
 
-  // Even with an HTTP URL, the certificates are needed if the command goes on to contact peers that use TLS.
+  // A command may also contact the node's peers. If the settings show that the cluster uses TLS, the command therefore
+  // needs the certificates even with an `http:` URL.
   const mayUseTls = url.startsWith('https:') || getSettingText(inspection, 'AETHEL_TLS_CERT_FILE') !== '';
   if (!mayUseTls) return new NodeClient(url, token);
 
@@ -143,7 +144,7 @@ function readCredentialFile(sourceName: string, file: string): string {
   try {
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
-    // The exit code `store` applies to any file that cannot be used.
+    // Despite its name, the exit code `store` is used for any file that cannot be read.
     throw new CommandError(`${sourceName}: ${describeUnreadableSecretFile(error)}`, EXIT_CODE.store);
   }
 }

@@ -13,9 +13,7 @@ import { computeSaltedHash } from '../http/auth/tokens.ts';
 import { describeFileError } from './keygen.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 
-/**
- * How long to wait for the file's lock. This is a guess: another command holds it for milliseconds, unless it hangs.
- */
+/** How long to wait for the file's lock. Another command normally holds it for only milliseconds. */
 const LOCK_TIMEOUT_MS = 10_000;
 
 const TOKEN_ID_BYTES = 4;
@@ -53,9 +51,7 @@ export function runTokenCommand(args: readonly string[], file: string, isCertifi
   }
 }
 
-/**
- * Writes the file with one more entry, and returns the new token, or a confirmation if the entry is a certificate's.
- */
+/** Adds an entry to the file. Returns the new token or, for a certificate, a confirmation. */
 function addToken(
   entries: readonly TokenEntry[],
   args: readonly string[],

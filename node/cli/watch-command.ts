@@ -83,7 +83,7 @@ async function followEvents(context: CommandContext, path: string, state: WatchS
   const response = await context
     .createClient()
     .requestStream(path, { idleTimeoutMs: IDLE_TIMEOUT_MS, isLenient: true });
-  // The second argument could add a timeout to each read. It adds none, because the request has its own idle timeout.
+  // The second argument wraps each read, for example in a timeout. The request already has one, so nothing is added.
   const events = readServerSentEvents(ReadableStream.from(response), (pendingRead) => pendingRead);
 
   for await (const event of events) {
@@ -117,7 +117,8 @@ async function printEvent(event: ServerSentEvent, context: CommandContext): Prom
   if (data === '') return;
 
   if (context.isJson) {
-    // The type is inserted into the text of the data, because parsing and serialising a value could change it.
+    // This turns `{"key":…}` into `{"type":"put","key":…}`. It edits the text, because parsing and serialising a value
+    // could change it.
     const restOfObject = data === '{}' ? '}' : `,${data.slice(1)}`;
     await context.write(`{"type":"${type}"${restOfObject}\n`);
     return;

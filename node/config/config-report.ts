@@ -17,7 +17,11 @@ export interface ConfigReport {
 /** The number of spaces between the longest name and the column of values. */
 const COLUMN_GAP = 2;
 
-/** Creates the report. For each secret, it shows the length and the source, but never the value. */
+/**
+ * Creates the report. For each secret, it shows the length and the source, but never the value.
+ *
+ * @param inspection The result of loading the settings, with the problems that the loading has found.
+ */
 export function createConfigReport(inspection: ConfigInspection, isJson: boolean): ConfigReport {
   const problems = [...inspection.problems, ...listLogFileProblems(inspection)];
   const text = isJson ? formatJsonReport(inspection, problems) : formatTextReport(inspection, problems);
@@ -73,10 +77,7 @@ function formatSection(title: string, findings: readonly ConfigProblem[]): reado
   return ['', `${title}:`, ...findingLines];
 }
 
-/**
- * Returns a problem if the log file is not writable. The inspection lacks this problem, because it covers only the
- * loading of the settings, and a node opens its log file later.
- */
+/** Returns a problem if the log file is not writable. Loading the settings does not check that. */
 function listLogFileProblems(inspection: ConfigInspection): readonly ConfigProblem[] {
   const logFile = inspection.config?.log.file ?? null;
   if (logFile === null) return [];

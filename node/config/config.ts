@@ -84,10 +84,7 @@ export interface Config {
   readonly maxStoreBytes: number | null;
   /** The memory that the process may take, in bytes. If it is null, the limit of the machine or container applies. */
   readonly maxMemoryBytes: number | null;
-  /**
-   * The 32-byte secret that all members share. Both transports derive their keys from it, together with the topic and
-   * the cluster name (see scope.ts).
-   */
+  /** The 32-byte secret that all members share. The encryption keys of both transports are derived from it. */
   readonly clusterKey: Uint8Array;
   /** A second key that members may use while the cluster key is being rotated, or null if there is none. */
   readonly acceptedKey: Uint8Array | null;
@@ -243,7 +240,7 @@ export function inspectConfig(processEnv: Env, files: ConfigFileSystem): ConfigI
   const variables = parseVariables(env, reportProblem, reportWarning);
   const proxies = readProxies(env, getHttpPeerSettings(env), reportProblem, reportWarning);
 
-  // Read the secrets. A blank secret is a mistake, so this step sees the blank variables too.
+  // Read the secrets. A blank secret must be reported as a mistake, so this step uses `envWithBlanks`.
   const secretContext = { env: envWithBlanks, files, reportProblem, reportWarning };
   checkEnvFilePermissions(envFile, secretContext);
   const clusterKey = readSecret('AETHEL_CLUSTER_KEY', secretContext);
@@ -518,7 +515,7 @@ interface AdditionalFields extends Pick<
 function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields): Config {
   const { apiCredentials, ...topLevelFields } = additionalFields;
 
-  // By default, reads require a token if there is a file of tokens, and the metrics follow the reads.
+  // By default, reads require a token if there is a file of tokens, and the metrics have the same access as reads.
   const defaultReadAccess = apiCredentials.tokens === null ? 'open' : 'token';
   const readAccess = variables.AETHEL_API_READS ?? defaultReadAccess;
   const metricsAccess = variables.AETHEL_API_METRICS ?? readAccess;

@@ -80,7 +80,7 @@ export function checkQuotes(env: Env, reportProblem: ProblemReporter): void {
 
 /**
  * Returns the warning about variables that a container engine has injected, such as the addresses of other services.
- * The caller prints the first name, and the returned text continues that sentence.
+ * The caller prints the first name before this text, as in "NAME and 2 more like it are set by …".
  */
 export function describeInjectedVariables(names: readonly string[]): string {
   const sentenceStart = names.length === 1 ? 'is' : `and ${names.length - 1} more like it are`;

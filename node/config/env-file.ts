@@ -95,10 +95,10 @@ export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
   };
 
   const checkSettingLine = (line: number, lineText: string, name: string, rawValue: string): void => {
-    // The line may lie inside a multi-line foreign value. `foreignValues` normally reveals that, but it lacks a value
-    // that a later line has overwritten. The remaining sign is that parsing the whole file did not find this setting.
-    // That sign is ignored after an earlier problem, because an unclosed quote has the same effect and is already
-    // reported.
+    // The line may lie inside a multi-line foreign value. There are two signs of that: a foreign value contains the
+    // line, or parsing the whole file did not find the setting. The second sign is needed if a later line has
+    // overwritten the foreign value. It is ignored after an earlier problem, so that an unclosed quote is reported only
+    // once.
     const isMissingFromWholeFile = problems.length === 0 && !Object.hasOwn(wholeFileVariables, name);
     const isInsideQuotes = isPartOfMultilineValue(lineText, foreignValues) || isMissingFromWholeFile;
     const problem = isInsideQuotes
@@ -142,7 +142,10 @@ export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
   return { variables, lineNumbers, problems, warnings };
 }
 
-/** Returns whether a line continues one of these values. A quote may end the value, so the text after it is ignored. */
+/**
+ * Returns whether the line is a second or later line of one of these values. Only the text before the line's first
+ * quote is compared, because that quote may end the value.
+ */
 function isPartOfMultilineValue(lineText: string, values: readonly string[]): boolean {
   const [textBeforeQuote] = lineText.split(/['"`]/, 1);
   return values.some((value) => value.includes(`\n${textBeforeQuote}`));

@@ -1,18 +1,14 @@
 /**
  * Gives the configuration code access to files, and determines a file's *exposure*: who besides its owner can read or
- * change it. secrets.ts applies these rules to every file that holds a secret:
+ * change it. These rules apply to every file that holds a secret:
  *
- * - A file that others can write is refused, because whoever writes the file chooses the secret. Many systems give each
- *   user a private group with the same number as the user, and make new files writable for it. That group counts as the
- *   owner.
- * - A file that everybody can read causes only a warning. In a container, secrets are often readable for all users, and
- *   that is harmless if only the node runs there. On tmpfs there is not even a warning, because Docker and Kubernetes
- *   keep their secrets there with the modes 0444 and 0644.
+ * - A file that others can write is refused, because whoever writes the file chooses the secret. If its file system has
+ *   no permissions, as on a USB stick, there is only a warning.
+ * - A file that everybody can read causes a warning. On tmpfs it is accepted, because Docker and Kubernetes keep their
+ *   secrets there, readable for all users.
  * - A file that its group can read is accepted, because somebody chose that group on purpose.
  *
- * On some file systems every file appears to be writable, for example on USB sticks, and in Windows directories under
- * WSL or Docker Desktop. The user cannot change that, so it causes only a warning. On Windows itself, Node does not
- * show who may read a file, so nothing is checked.
+ * On Windows, Node does not show who may read a file, so nothing is checked.
  */
 import { readFileSync, statfsSync, statSync, type Stats } from 'node:fs';
 
@@ -81,6 +77,7 @@ export function computeExposure(
 ): FileExposure {
   const mode = (stats.mode & PERMISSION_BITS).toString(8).padStart(3, '0');
 
+  // Many systems give each user a private group with the user's own number. Such a group may write the file.
   const hasPrivateGroup = stats.uid === stats.gid;
   const unsafeWriteBits = hasPrivateGroup ? WRITABLE_BY_OTHERS : WRITABLE_BY_GROUP_OR_OTHERS;
   const isWritable = (stats.mode & unsafeWriteBits) !== 0;

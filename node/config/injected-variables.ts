@@ -36,7 +36,7 @@ const LINK_VALUE_PATTERN = /^\/[^/\s]+\/(aethel(?:[-_][\w-]+)?)$/i;
 
 /** Removes the variables that Kubernetes or Docker has set for other services. */
 export function removeInjectedVariables(env: Env): FilteredEnv {
-  // The variable AETHEL_NODE_NAME of a link shows that the link's other variables start with AETHEL_NODE_.
+  // Each Docker link has a prefix. For example, the variable AETHEL_NODE_NAME reveals the prefix AETHEL_NODE_.
   const linkNameVariables = Object.keys(env).filter((name) => isLinkNameVariable(name, env));
   const linkPrefixes = linkNameVariables.map((name) => name.slice(0, -'NAME'.length));
 
@@ -66,9 +66,8 @@ function isLinkNameVariable(name: string, env: Env): boolean {
   const expectedName = `${alias.toUpperCase().replaceAll('-', '_')}_NAME`;
   if (name !== expectedName) return false;
 
-  // A value such as /consumer/aethel-cluster is also a valid value of the real setting AETHEL_CLUSTER_NAME. Dropping a
-  // real cluster name could merge two clusters, so this one variable counts as a link only if the link's port variable
-  // is present too.
+  // AETHEL_CLUSTER_NAME is also a real setting, and dropping it by mistake could merge two clusters. So it counts as
+  // part of a link only if the link's port variable is present too.
   if (name === 'AETHEL_CLUSTER_NAME') return env['AETHEL_CLUSTER_PORT'] !== undefined;
   return true;
 }

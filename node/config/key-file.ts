@@ -23,8 +23,8 @@ const PARTIAL_TWO_KEYS_PATTERNS = [
 ];
 
 /**
- * The warning about a key file that seems to be truncated. It is only a warning, because such a file still holds a
- * valid secret. However, a running node that reloads its settings refuses to switch to that key.
+ * The warning about a key file that seems to be truncated. It is not an error, because the shorter text is still a
+ * valid secret.
  */
 export const TRUNCATED_KEY_WARNING =
   'looks cut off: it has fewer than 64 hex digits, and no line break ' +

@@ -1,7 +1,7 @@
 /**
- * Keeps two clusters apart even if they share a cluster key, for example through a copied `.env` file, and perhaps even
- * know each other's URLs. The two transports (P2P and HTTP) do not use the cluster key directly. They derive their keys
- * from a *scoped key*, which also depends on the gossip topic and the cluster name:
+ * Keeps two clusters apart even if they share a cluster key, for example through a copied `.env` file. The P2P and HTTP
+ * transports do not use the cluster key directly. They use a *scoped key*, which also depends on the gossip topic and
+ * the cluster name:
  *
  *   scoped key = HKDF-SHA256(cluster key, info "aethel/cluster-scope/v1\n<topic>\n<name>"), 32 bytes
  *

@@ -3,9 +3,10 @@
  * because the letter `a` repeated sixteen times would pass.
  *
  * Common words and separators are removed first. Of the remaining characters, only the *unpredictable* ones count. A
- * character is unpredictable if it has not followed the previous character before, and does not continue a pattern such
- * as `aaa`, `1234` or `a1b2`. A secret in hex digits is also checked as the bytes that the digits stand for, because a
- * pattern such as `000102…` shows only in those bytes.
+ * character is predictable in two cases:
+ *
+ * - It repeats an earlier pair of characters, like the last `y` in `xy7xy`.
+ * - It continues a pattern, as in `aaa`, `1234` or `a1b2`.
  *
  * The check finds careless choices, not every bad secret. It refused none of 300,000 random secrets of 16 hex digits.
  */
@@ -36,6 +37,7 @@ export function isGuessable(secret: Uint8Array): boolean {
   const remainingText = text.toLowerCase().replace(SEPARATOR_PATTERN, '').replace(COMMON_WORD_PATTERN, '');
 
   const representations = [Buffer.from(remainingText, 'latin1')];
+  // A secret in hex is also checked in decoded form, because a pattern such as `000102…` shows only in the bytes.
   if (HEX_SECRET_PATTERN.test(text)) representations.push(Buffer.from(text, 'hex'));
   return representations.some((bytes) => countUnpredictableBytes(bytes) < MIN_UNPREDICTABLE_CHARACTERS);
 }
@@ -44,7 +46,8 @@ function countUnpredictableBytes(bytes: Uint8Array): number {
   if (bytes.length === 0) return 0;
 
   const seenPairs = new Set<number>();
-  // A step is the difference between two neighbouring bytes. `1234` repeats the last step, and `a1b2` the one before.
+  // A step is the difference between two neighbouring bytes. In `1234` all steps are equal. In `a1b2` two steps
+  // alternate, so each step equals the second-last one.
   let lastStep: number | null = null;
   let secondLastStep: number | null = null;
 

@@ -187,7 +187,8 @@ function validateSecret(source: string, bytes: Uint8Array, context: SecretContex
   if (isGuessable(bytes)) {
     const weakness = 'can be guessed: it has few different characters, a pattern, or well-known words';
     const message = `${weakness}; ${GENERATION_ADVICE}`;
-    // The old key of a key rotation may be weak. Otherwise a cluster could not replace a weak key without downtime.
+    // The accepted key may be weak, because it is the old key during a key rotation. Otherwise a cluster could not
+    // replace a weak key without downtime.
     const mayBeWeak = source.startsWith('AETHEL_CLUSTER_KEY_ACCEPTED');
     if (!mayBeWeak) {
       context.reportProblem(source, message);
@@ -217,5 +218,6 @@ export function deriveClusterKey({ bytes }: Pick<Secret, 'bytes'>): Uint8Array {
     const text = Buffer.from(bytes).toString('latin1');
     if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, 'hex');
   }
+  // The fixed prefix separates this hash from any other hash of the same secret.
   return hash('sha256', Buffer.concat([Buffer.from('aethel/cluster-key/v1\n'), bytes]), 'buffer');
 }

@@ -13,7 +13,10 @@ export interface TlsFiles {
   /** The node's certificate, followed by any intermediate certificates. If it is null, the API uses plain HTTP. */
   readonly cert: Uint8Array | null;
   readonly key: Uint8Array | null;
-  /** The authority of the clients' certificates. If it is null, clients need no certificate. */
+  /**
+   * The certificate authority that must have signed the clients' certificates. If it is null, clients need no
+   * certificate.
+   */
   readonly clientCa: Uint8Array | null;
   readonly certFile: string | null;
   readonly keyFile: string | null;
@@ -154,7 +157,7 @@ function findTlsIncompatibility(cert: CertificateFile, key: PemFile<KeyObject>):
     return `its key is of the type ${keyType}; use an RSA, ECDSA P-256 or Ed25519 key`;
 
   try {
-    // Creating a context tests whether a server would accept the pair. The module is loaded only here, because most
+    // `createSecureContext` throws if a server would not accept the pair. The module is loaded only here, because most
     // nodes do not use TLS.
     const tls = process.getBuiltinModule('node:tls');
     tls.createSecureContext({ cert: Buffer.from(cert.bytes), key: Buffer.from(key.bytes) });

@@ -15,9 +15,7 @@ import { redactValue, describeUnreadableSecretFile } from './values.ts';
 
 const SETTING_NAME = 'AETHEL_API_TOKENS_FILE';
 
-/**
- * Both limits are estimates. They exceed what people manage by hand, and are low enough for a search on each request.
- */
+/** Both limits are higher than anyone manages by hand, and low enough to keep the check of each request fast. */
 const MAX_TOKENS = 256;
 const MAX_ROLES_PER_TOKEN = 64;
 
@@ -97,8 +95,7 @@ export function readTokens(
     return null;
   }
 
-  // The exposure describes what other users can do with the file. The file holds only hashes, so the check of the
-  // permissions is skipped if they can merely read it.
+  // The exposure describes what other users can do with the file. The file holds only hashes, so they may read it.
   if (exposure.level !== 'readable') {
     const isProtected = checkPermissions(SETTING_NAME, path, exposure, context);
     if (!isProtected) return null;

@@ -218,8 +218,8 @@ export function parseBaseUrl(value: string): string | null {
 }
 
 /**
- * Matches `NAME=` for a setting of the node, and captures the name. Inside a value, it means that a line break is
- * missing.
+ * Matches `NAME=` for a setting of the node, and captures the name. If a setting's value contains this pattern, the
+ * `.env` file probably lacks a line break.
  */
 export const SETTING_ASSIGNMENT_PATTERN =
   /(AETHEL_[A-Z0-9_]{1,64}|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)[ \t]*=/;

@@ -2,8 +2,8 @@
  * Defines the environment variables that configure a node, each with its parser, its default and its description.
  * config.ts parses the environment with this schema, and docs/reference/settings.md is generated from it.
  *
- * The descriptions use two terms of this project. A *lung* is one of the node's two transports, P2P or HTTP. `w=` is
- * the parameter with which a client chooses how many members must store a write before the write is confirmed.
+ * Some descriptions mention `w=`. With this request parameter, a client chooses how many members must store a write
+ * before the write is confirmed.
  */
 import * as z from 'zod';
 import { STREAM_DEFAULTS } from '../http/admission/limits.ts';
@@ -35,8 +35,10 @@ const STACK_VARIABLE_PATTERN =
 
 /**
  * Matches the variables of this project's other tools. They also start with `AETHEL_` and may be in a node's
- * environment, so the node ignores them instead of reporting them as unknown. The stack's variable AETHEL_MEMORY is
- * left out on purpose, because it may be a misspelt AETHEL_MEMORY_MAX.
+ * environment, so the node ignores them instead of reporting them as unknown.
+ *
+ * The Swarm stack also uses AETHEL_MEMORY, but that name is deliberately not matched. A node should report it, because
+ * it may be a misspelt AETHEL_MEMORY_MAX.
  */
 export const TOOLING_VARIABLE_PATTERN = new RegExp(
   `${SCRIPT_VARIABLE_PATTERN.source}|${STACK_VARIABLE_PATTERN.source}`,
@@ -45,9 +47,7 @@ export const TOOLING_VARIABLE_PATTERN = new RegExp(
 const createPathSchema = (): ReturnType<typeof createTextSchema> =>
   createTextSchema(/^[^\0]{1,4096}$/, 'must be a path');
 
-/**
- * The schema has one field for each variable. It lacks the secrets, which secrets.ts reads from a variable or a file.
- */
+/** The schema has one field for each variable, except for the secrets, which secrets.ts reads. */
 export const VariablesSchema = z.object({
   AETHEL_NODE_NAME: createTextSchema(
     /^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/,
@@ -185,8 +185,8 @@ export const VariablesSchema = z.object({
         '`AETHEL_WATCHERS_MAX`. Each client may take 1 MiB of memory.',
     ),
   /**
-   * With the defaults (a heartbeat every 250 ms, and suspicion after 1,000 ms), a link that silently drops all packets
-   * was measured to be noticed within 1.01 to 1.05 s, without false alarms.
+   * In measurements with the default heartbeat and `AETHEL_SUSPICION_MS`, a node noticed a silent link within 1.01 to
+   * 1.05 s, and raised no false alarms.
    */
   AETHEL_HEARTBEAT_INTERVAL_MS: createIntegerSchema(20, 60_000)
     .default(250)

@@ -52,11 +52,11 @@ export interface AppDependencies {
   /** Returns the node's metrics in the Prometheus text format. */
   readonly renderMetrics: () => Promise<string>;
   readonly logger: Logger;
-  /** Additional handlers. They are mounted after the security headers and before the routes of the API. */
+  /** The handlers through which other members replicate over HTTP. They are mounted before the routes of the API. */
   readonly extensions?: readonly RequestHandler[];
   /**
-   * Returns whether a request claims to come from a member. The claim is not verified yet, so an extension must refuse
-   * false claims. By default, no request counts as such a claim.
+   * Returns whether a request claims to come from a member. The extensions verify that claim later. By default, this
+   * function always returns false.
    */
   readonly claimsToBeMember?: (request: IncomingMessage) => boolean;
   /** Returns whether a response goes to a member that an extension has authenticated. By default, no response does. */
@@ -90,15 +90,15 @@ export interface AppOptions {
   /** The public host names under which clients reach this node. IP addresses and private names are always accepted. */
   readonly hostNames?: readonly string[];
   /**
-   * The store's incarnation: a random id that changes whenever the store loses records or is restored. The default,
-   * null, means that the store has never lost records.
+   * A random id that changes whenever the node's store loses records or is restored from a backup. Default: null, which
+   * means that this has never happened.
    */
   readonly incarnation?: string | null;
-  /** The maximum size of a key. The default, 512 bytes, is also the highest value that takes effect. */
+  /** The maximum size of a key. The default and maximum is 512 bytes. */
   readonly maxKeyBytes?: number;
   /** The maximum size of a value's JSON text. Default: 64 KiB. */
   readonly maxValueBytes?: number;
-  /** The maximum size of a request body. Default: 1 MiB, which is also the size of the largest gossip message. */
+  /** The maximum size of a request body. Default: 1 MiB. */
   readonly maxBodyBytes?: number;
   /** The longest time that the long poll `GET /api/lattice/state?wait=` may wait. The default and maximum is 30 s. */
   readonly maxLongPollMs?: number;
@@ -113,7 +113,7 @@ export interface AppOptions {
   readonly streamHeartbeatMs?: number;
 }
 
-/** Builds the app. Pass the result to `HttpServer.serve`. */
+/** Builds the app. Pass the result to `HttpServer.attachApp`. */
 export function createApp(dependencies: AppDependencies, options: AppOptions): ServedApp {
   const app = createEmptyExpressApp();
 
@@ -170,8 +170,7 @@ export function createApp(dependencies: AppDependencies, options: AppOptions): S
   app.use(rejectUnknownRoute);
   app.use(createProblemHandler(dependencies.logger, dependencies.onProblem));
 
-  // The server calls `claimsToBeMember` before it admits a request, because members are exempt from the limit on
-  // requests.
+  // Members are exempt from the server's limit on requests. The server recognises them with `claimsToBeMember`.
   const claimsToBeMember = dependencies.claimsToBeMember ?? (() => false);
   return Object.assign(app, { claimsToBeMember });
 }

@@ -1,10 +1,10 @@
 /**
  * Helps the lungs (the node's two transports, libp2p and HTTP) cope with overload, both of this node and of its peers.
  *
- * The node measures its own load as a "local health multiplier", from 1 (healthy) to 9 (see protocol/local-health.ts).
- * The functions in this file use the multiplier to lengthen timeouts and to reduce concurrency. Without them, many
- * nodes that share a few processors never connect. Each node would dial all others, and time out before the responses
- * arrive.
+ * The node measures its own load as a "local health multiplier", from 1 (healthy) to 9. From `OVERLOADED_MULTIPLIER`
+ * upwards, it counts as overloaded. The functions in this file use the multiplier to lengthen timeouts and to reduce
+ * concurrency. Without them, many nodes that share a few processors never connect. Each node would dial all others, and
+ * time out before the responses arrive.
  */
 import type { Clock } from '../ports.ts';
 import { OVERLOADED_MULTIPLIER } from '../protocol/local-health.ts';
@@ -68,8 +68,8 @@ export function computeMaxUntriedDials(maxDials: number, linkCount: number, mult
  * Returns how long the next attempt should wait for a slow peer, meaning a peer whose machine accepts connections but
  * whose process responds late.
  *
- * Waiting longer is better than reconnecting. Node.js accepts only one connection in each turn of its event loop
- * (libuv/libuv#3696), so each abandoned connection delays the clients of the slow peer by one turn.
+ * Waiting longer is better than reconnecting, which would slow the peer further. Node.js accepts only one connection in
+ * each turn of its event loop (libuv/libuv#3696), so every extra connection delays the peer's other clients.
  *
  * @param previousWaitMs How long the previous attempt waited until it got a response or timed out.
  */

@@ -64,9 +64,8 @@ export function checkAuditLog(file: string): AuditReport {
   );
   const allLines = [...olderLines, ...currentLines];
 
-  // The first line of the previous file may refer to a line that no longer exists. That is normal if the file is full,
-  // because rotation deletes the file before it. A file that is not full must have lost lines, because only full files
-  // are rotated.
+  // Rotation deletes the oldest file, so the first line of the previous file may refer to a deleted line. This is
+  // accepted only if the previous file is full. Only full files are rotated, so a smaller file has lost lines.
   const isOlderFileFull = computeFileBytes(olderTexts) > MAX_AUDIT_FILE_BYTES;
   const signers = listSigners(currentLines);
   const acknowledgementsByGap = collectAcknowledgements(allLines, signers.at(-1));
@@ -163,7 +162,7 @@ function* findProblems(lines: readonly LogLine[], mayContinueDeletedFile: boolea
       if (previousSigner === entry.node) {
         yield { text, gap: computeGapId('missing', previousLine, entry.previous) };
       } else {
-        // The other signer may have replaced the missing lines with forged lines, so this gap cannot be acknowledged.
+        // The signer changes at this gap, so one of the two signers may be a forger. Such a gap cannot be acknowledged.
         yield { text: `${text}, and another node signed the line before it`, gap: null };
       }
     }

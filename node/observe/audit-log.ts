@@ -103,12 +103,11 @@ export class AuditLog {
   /**
    * Publishes the hash of the last line, if `aethel restore --replace` wrote that line while the node was stopped.
    *
-   * A restore without `--replace` fills a new directory, and its line is not published here. Publishing is a write to
-   * the replicated state, so the restored state would no longer have the same Merkle root as its backup. That line is
-   * published with the next action instead.
+   * After a restore into a new directory, nothing is published until the next action. Publishing is a write, so it
+   * would make the restored state differ from its backup.
    *
-   * @param publishedHash the hash of the last line as the cluster knows it now, or null if the cluster knows none. If
-   *   the file lacks that line, nothing is published, because the missing lines must remain detectable.
+   * @param publishedHash the hash that this node last published, or null if there is none. If the file lacks the line
+   *   with that hash, nothing is published, so that the loss remains detectable.
    */
   publishRestore(publishedHash: string | null): void {
     if (publishedHash === this.#lastHash) return;
@@ -178,8 +177,8 @@ function findChainEnd(file: string, publishedHash: string | null, identity: Pick
   const allLines = [...readAuditLines(`${file}.1`), ...currentLines];
   if (publishedHash === null) return hashAuditLine(allLines.at(-1));
 
-  // Find the published line, or the line that directly follows it. The chain may continue from that successor even if
-  // the published line is missing, because the successor's `previous` field already reveals the missing line.
+  // Find the published line. If that line was removed, the line after it will do, because its `previous` field already
+  // reveals the removal.
   const isPublishedLineOrSuccessor = (line: string): boolean =>
     hashAuditLine(line) === publishedHash || line.includes(`"previous":"${publishedHash}"`);
   const publishedIndex = allLines.findLastIndex(isPublishedLineOrSuccessor);

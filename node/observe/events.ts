@@ -3,11 +3,11 @@
  * replication. Each event gets an id and a time, and is kept in a short history. It is then counted in the metrics,
  * logged in words for operators, and sent to subscribers, such as the event stream of the HTTP API.
  *
- * protocol/events.ts explains each type of event. Many events name a lung, which is one of the node's two transports
- * (P2P or HTTP).
+ * protocol/events.ts explains each type of event. Three terms recur:
  *
- * This folder holds everything that lets operators observe a node. See also the log (logger.ts), the metrics
- * (metrics.ts), the traces (traces.ts), the health checks (condition-watch.ts) and the audit log (audit-log.ts).
+ * - A lung is one of the node's two transports, P2P or HTTP.
+ * - A root is the Merkle hash of a node's state.
+ * - A sibling is a value that lost a conflict between concurrent writes, and is kept beside the winner.
  */
 import type { Clock, Logger } from '../ports.ts';
 import type { TimestampedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
@@ -220,6 +220,7 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
               'and the body size limit of any proxy between the nodes',
         ],
       };
+    // A strategy is the method by which two nodes repair a difference. `delta` is the routine method.
     case 'strategy':
       return {
         level: event.strategy === 'delta' ? 'debug' : 'info',
@@ -275,6 +276,7 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         lines: [`${pluralize(event.tombstones, 'tombstone')} collected`],
       };
     case 'caught_up':
+      // `recoveredFrom` names a peer only if this node had lost records.
       if (event.recoveredFrom === null) return { level: 'debug', tag: 'STARTUP', lines: ['caught up'] };
       return {
         level: 'warn',

@@ -34,9 +34,9 @@ const WARNING_THRESHOLDS = {
 type IncidentKind = keyof typeof WARNING_THRESHOLDS;
 
 /**
- * A series ends after this long without an incident. The time must exceed the gap between two incidents of a lasting
- * problem. That gap can be 72.5 s: some refusals are reported only once a minute, and the refused sender may wait
- * another 12.5 s before it tries again.
+ * A series ends after this long without an incident. The time must exceed the longest gap between two incidents of a
+ * lasting problem, which is 72.5 s. Some refusals are reported only every 60 s, and the sender may take another 12.5 s
+ * to retry.
  */
 const SERIES_TIMEOUT_MS = 75_000;
 
@@ -88,12 +88,13 @@ export class Incidents {
       this.#addIncident('record', `${event.peer} reported deletes without a signed record to prove them`);
     if (event.type !== 'refused') return;
 
-    // This node refused the item because its own memory is full, which is not counted as an incident. The health check
-    // `missing_records` already reports that problem, and ends as soon as there is room again.
+    // A refusal because this node's memory is full is not an incident. The health check `missing_records` already
+    // reports that problem.
     if (event.reason === 'state_full') return;
 
-    // The refused item is a record, a message, or the peer itself. The peer's id is null if it has not authenticated.
+    // The refused item is a record, a message, or the peer itself. `peer` is null if it has not authenticated.
     const { what: refusedItem, peer, reason } = event;
+    // An authenticated peer that is refused is an outsider, and an unauthenticated one is a stranger.
     const peerKind = peer === null ? 'stranger' : 'outsider';
     const kind = refusedItem === 'peer' ? peerKind : refusedItem;
     const text = peer === null ? reason : `${reason} (${peer})`;

@@ -57,6 +57,7 @@ export interface NodeLogger extends Logger {
  * `aethel_log_lines_dropped_total`.
  */
 export interface DroppedLines {
+  /** The name of the destination. */
   readonly sink: LogDestination['name'];
   readonly reason: DropReason;
   readonly lines: number;
@@ -99,7 +100,8 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       if (!isClosed && logger.isLevelEnabled(level)) logger.log({ level, message, fields });
     };
   };
-  // The guarded method never throws. It reports its own errors through an unguarded method, which prevents recursion.
+  // `guardObserver` catches the errors of a log method, and reports them to `fallbackLogger`. That logger is unguarded,
+  // so a failure while reporting cannot start an endless recursion.
   const createLogMethod = (level: LogLevel): Logger[LogLevel] => {
     const fallbackLogger = { error: createUnguardedLogMethod('error') };
     return guardObserver('log', fallbackLogger, createUnguardedLogMethod(level));

@@ -133,7 +133,7 @@ export class NodeMetrics {
   );
   readonly #disputedValues = this.#createCounter(
     'aethel_disputed_values_total',
-    'Values that this node kept because a member reported them as replaced or deleted without a signed record',
+    'Values that a member reported as replaced or deleted without a signed record as proof. This node kept them',
     [],
   );
   readonly #damagedValues = this.#createCounter(
@@ -152,8 +152,8 @@ export class NodeMetrics {
   );
   readonly #lungBytes = this.#createCounter(
     'aethel_lung_bytes_total',
-    'Bytes exchanged with members: for HTTP all socket bytes inside TLS, for P2P payloads except relayed ' +
-      'gossip',
+    'Bytes exchanged with members. HTTP counts all socket bytes inside TLS. P2P counts only payloads, and ' +
+      'leaves out relayed gossip',
     ['lung', 'direction', 'kind'],
   );
   readonly #droppedLogLines = this.#createCounter(
@@ -253,7 +253,7 @@ export class NodeMetrics {
   );
   readonly #confirmedRecords = this.#createGauge(
     'aethel_confirmed_records',
-    'Records ever stored on this node that the slowest peer has confirmed',
+    "The position in this node's store up to which even the slowest peer has confirmed all records",
     [],
   );
   readonly #lastSeenAge = this.#createGauge(
@@ -308,6 +308,7 @@ export class NodeMetrics {
         this.#reconciliationDuration.observe(event.tookMs / 1000);
         return;
       case 'hedged':
+        // To hedge is to send new records over HTTP as well, in case gossip does not deliver them.
         this.#recordsPushedOverHttp.inc(event.records);
         return;
       case 'strategy':
@@ -411,8 +412,8 @@ export class NodeMetrics {
     const divergedPeers = peersWithKnownRoot.filter((peer) => peer.root !== status.root);
     this.#divergedPeerCount.set(divergedPeers.length);
 
-    // In a large cluster, the node stays in contact with only some of the members, which are its active view. Without
-    // an active view, all peers count.
+    // In a large cluster, the node stays in contact with only some of the members, its `activeView`. In a small cluster
+    // there is no such list, and all peers count.
     const { activeView } = status.members;
     const peersInView = peersWithKnownRoot.filter((peer) => activeView?.includes(peer.peerId) ?? true);
     // A peer's `stableSerial` is the position in this node's store up to which the peer has all records.
@@ -445,8 +446,8 @@ export class NodeMetrics {
   #updateMemberGauges({ members }: NodeStatus): void {
     this.#memberCounts.set({ state: 'counted' }, members.counted);
 
-    // A silent member stops counting after a while, and its `countsUntilMs` is then null. This soon excludes the
-    // members that were stopped on purpose.
+    // `countsUntilMs` is the time until which an absent member still counts towards quorums. It is null for a member
+    // that no longer counts, and such a member is not reported as silent.
     const silentMembers = members.absent.filter((member) => member.countsUntilMs !== null);
     this.#memberCounts.set({ state: 'silent' }, silentMembers.length);
   }

@@ -14,13 +14,16 @@
  * The code uses these terms:
  * - A lung is one of the node's two transports, P2P (libp2p) or HTTP. The mode names the lung that carries data now.
  * - A record is a signed write of one key. The root is the Merkle root of all current records.
- * - A beacon is the summary of its state that a peer sends with each heartbeat and each response to a poll.
+ * - A node checks its peers with heartbeats over P2P, and with polls over HTTP.
+ * - A beacon summarises a peer's state. It comes with each heartbeat and each response to a poll.
  * - A session is one run of anti-entropy, in which two nodes compare their states and repair the difference.
  * - A tick is the periodic step in which the modules check their timeouts and do background work.
  * - Gossip sends new records to all members over P2P. A push sends them directly to a member that gossip misses.
  * - A version vector describes a set of records, such as all records that a node has seen.
  * - An exchange is a request to a peer together with its response.
  * - A certificate is a record that admits or revokes a member.
+ * - A tombstone is the record of a delete. Old tombstones are garbage-collected.
+ * - A node is healing while it fetches records that its store has lost.
  *
  * `always(…)` asserts an invariant. `sometimes(…)` only marks a rare case for the coverage report of the tests.
  */
@@ -58,16 +61,17 @@ type WriteRefusal = Extract<WriteOutcome, { readonly ok: false }>;
 /** The input with the given type tag. */
 type TaggedInput<T extends Input['type']> = Input & { readonly type: T };
 
-/** The name of the timer that limits a write's wait for acknowledgements is this prefix and the request number. */
+/** A write that waits for acknowledgements has a timer named `acks:<request number>`. */
 const ACK_TIMER_PREFIX = 'acks:';
-/** The name of the timer for a peer's next HTTP poll is this prefix and the peer's id. */
+/** A peer's next HTTP poll has a timer named `poll:<peer id>`. */
 const POLL_TIMER_PREFIX = 'poll:';
 
 /** The protocol of one node as a state machine. Call `load` once, and then call `step` for each input. */
 export class Core implements ReadView {
   readonly #selfId: NodeId;
 
-  // `WiredModules` in wiring.ts describes each of these modules.
+  // `#step` holds the time and the effects of the current step. `#replica` holds the records. `#contact` tracks which
+  // peers are reachable, and `#roster` decides who is a member. wiring.ts describes the other modules.
   readonly #step: WiredModules['step'];
   readonly #replica: WiredModules['replica'];
   readonly #contact: WiredModules['contact'];
@@ -88,7 +92,7 @@ export class Core implements ReadView {
   readonly #gossip: WiredModules['gossip'];
   readonly #createResponse: WiredModules['createResponse'];
 
-  /** The root at the start or in the latest `root` event. It is null before the start. */
+  /** The root that the latest `root` event reported. `#handleStart` sets the first value. */
   #lastReportedRoot: Digest | null = null;
   /** How the most recent new records reached this node. The next `root` event names this as its cause. */
   #lastChangeOrigin: RecordOrigin = 'write';
@@ -153,7 +157,7 @@ export class Core implements ReadView {
     this.#updateMode();
     this.#recordFilter.emitIncidents();
     this.#roster.onStepEnd();
-    // `#handleStart` has made this check too. It is repeated because the roster has now read the stored member list.
+    // `#handleStart` makes this check too, but before the roster has read the stored member list.
     if (input.type === 'start') this.#recovery.checkForNewcomer(input.isJoining ?? false);
     this.#recovery.update();
 
@@ -326,7 +330,7 @@ export class Core implements ReadView {
   /** Checks the health of all peers, starts the sessions that are due, and requests overdue acknowledgements. */
   #checkPeers(): void {
     this.#contact.checkPeerHealth();
-    // In a large cluster, a node links only with its neighbours. The other members are called passive.
+    // Passive members are those to which this node keeps no link. Only large clusters have them.
     this.#gossip.requestAcksFromPassiveMembers();
 
     for (const peer of this.#contact.listPeerIds()) {
@@ -386,8 +390,8 @@ export class Core implements ReadView {
     this.#contact.handleBeacon(peer, lung, beacon);
     this.#reconciler.startSessionIfDue(peer);
 
-    // Only a P2P heartbeat affects the timers of this node's own ticks and heartbeats. An idle node may send its next
-    // heartbeat early, together with the heartbeat of an idle ("resting") peer, so that both wake up less often.
+    // The rest applies only to P2P heartbeats. If this node and the peer are both idle ("resting"), this node may send
+    // its next heartbeat now. Both nodes then wake up less often.
     if (lung === 'http') return;
     const { timerScheduler } = this.#contact;
     timerScheduler.postponeTimeoutCheck();
@@ -416,7 +420,7 @@ export class Core implements ReadView {
     // mutation point: acknowledge-write
     const accepted = writes.flatMap((write) => this.#applyWrite(write) ?? []);
 
-    // The waiting writes are registered first, so that the gossip with their records requests acknowledgements.
+    // Waiting must begin before the records are sent. Otherwise the gossip would not request acknowledgements.
     for (const write of accepted) {
       if (write.requiredAcks > 1) this.#gossip.startWaitingForAcks(write);
     }
@@ -470,7 +474,7 @@ export class Core implements ReadView {
   /** Returns the reason why this node cannot accept the write now, or null if it can. The write is not applied here. */
   #findWriteRefusal(write: WriteRequest, requiredAcks: number): WriteRefusal | null {
     if (this.isHealing) return { ok: false, reason: 'healing' };
-    // Writes are stopped if an older process has this node's identity. Such a duplicate is called a twin.
+    // This node stops writing if it finds a twin: an older process that has the same identity.
     if (this.writeStopReason !== null) return { ok: false, reason: 'twin', detail: this.writeStopReason };
     sometimes(!this.#roster.isMember, 'a node that is no member refuses a write');
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
@@ -536,8 +540,8 @@ export class Core implements ReadView {
   /**
    * Merges records that a peer has sent, and passes the new records on to the gossip module.
    *
-   * @returns In `refused`, the number of refused records. In `covered`, the positions of the records that had already
-   *   been replaced here.
+   * @returns `refused` counts the refused records. `covered` lists the indexes of the outdated records, which newer
+   *   records had already replaced.
    */
   #mergeAndSpread(
     records: readonly VerifiedRecord[],
@@ -548,8 +552,8 @@ export class Core implements ReadView {
     // A new node, or a node that has lost records, may not know yet who the members are. Until it has the member list,
     // it trusts no peer and takes nothing but membership certificates.
     if (!this.#recovery.hasMemberList) {
-      // Only a session sends the certificates in order. Gossip or a push could deliver one admission without the other
-      // certificates.
+      // The certificates are taken only from a session, which sends them in order. Gossip or a push could deliver an
+      // incomplete list.
       if (origin === 'sync') this.#recovery.onUntrustedRecords(sender, lung, records);
       return { refused: records.length, covered: [] };
     }
@@ -565,7 +569,7 @@ export class Core implements ReadView {
   }
 
   /**
-   * Hands new records to the gossip module, which sends them to other members. Local writes are signed first.
+   * Hands new records to the gossip module, which sends them to other members. `seal` first signs local writes.
    *
    * @param sender The peer that sent the records, or null for local writes.
    */
@@ -602,8 +606,8 @@ export class Core implements ReadView {
       return;
     }
 
-    // A `delta` request contains the peer's version vector. The vector may include writes by this node that are missing
-    // here, which shows that this node was restored from a backup.
+    // A `delta` request asks for the records that the peer's version vector lacks. If that vector has writes by this
+    // node that are missing here, this node was restored from a backup.
     if (message.type === 'delta') this.#reconciler.detectRestoredBackup(peer, message.vector);
 
     const records = getMessageRecords(message);
@@ -617,8 +621,8 @@ export class Core implements ReadView {
     this.#reconciler.onPeerRoot(peer, message.root);
     this.#recovery.onRequest(peer, message);
 
-    // A response normally omits the records that this node's own session is already sending to the peer. A peer that
-    // fetches the membership certificates needs a complete response.
+    // The response omits records that a session is already sending to the peer. `getOutgoingDots` returns their ids.
+    // The exception is a peer that fetches the membership certificates, because it needs all of them.
     const mustBeComplete = this.#recovery.mayBeCertificateFetch(peer, message);
     const recordsToOmit = mustBeComplete ? new VersionVector() : this.#reconciler.getOutgoingDots(peer);
     const response = this.#createResponse(message, reportedOutcome, recordsToOmit, maxRecords);
@@ -629,7 +633,7 @@ export class Core implements ReadView {
 
   /**
    * Handles the first records of a response, while its remaining records are still being verified. A session fetches
-   * records in pages, and the next page is requested already now.
+   * records in pages, so this method also requests the next page.
    */
   #handlePartialResponse({ peer, lung, exchange, after, records }: TaggedInput<'response-arriving'>): void {
     this.#contact.markSeen(peer, lung);
@@ -654,9 +658,9 @@ export class Core implements ReadView {
     const pendingExchange = this.#exchanges.onResponse(exchange, peer, lung, message);
     if (pendingExchange === null) return;
 
-    // A response of the type `missing` contains the peer's version vector, which may reveal a restored backup as in
-    // `#handleRequest`. The check must run before the merge. Merging this node's own lost writes raises its sequence
-    // number, and the restore would then go unreported.
+    // A `missing` response carries the records that this node lacks, and the peer's version vector. That vector can
+    // show that this node was restored from a backup. Check it before the merge, which brings back the lost writes and
+    // so hides the restore.
     if (message.type === 'missing') this.#reconciler.detectRestoredBackup(peer, message.vector);
 
     // The recovery module merges fetched certificates itself, below.
@@ -666,8 +670,8 @@ export class Core implements ReadView {
       this.#mergeAndSpread(getMessageRecords(message), 'sync', peer, lung);
     }
 
-    // The check runs again, because the first check may have distrusted the peer's vector. A merged record with this
-    // node's own signature can have confirmed the vector since.
+    // The first check may have distrusted the peer's vector. A merged record that this node once signed can confirm the
+    // vector, so the check runs again.
     if (message.type === 'missing') this.#reconciler.detectRestoredBackup(peer, message.vector);
     if (message.type !== 'refused') this.#reconciler.onPeerRoot(peer, message.root);
 
@@ -692,7 +696,7 @@ export class Core implements ReadView {
 
   #handleRequestFailure(input: TaggedInput<'request-failed'>): void {
     const { peer, lung, exchange, reason } = input;
-    // This is null unless the size of the message may have caused the failure.
+    // `sizeFailure` is null unless the message may have failed because of its size.
     const sizeFailure = input.doubt ?? null;
     this.#contact.handleRequestFailure(peer, lung);
 
@@ -740,7 +744,7 @@ export class Core implements ReadView {
     return this.#initialSync.state;
   }
 
-  /** The flags by which this node's beacons report whether the node has caught up since its start. */
+  /** The flags in this node's beacons that say whether it has caught up since its start. */
   get syncFlags(): WiredModules['initialSync']['beaconFlags'] {
     return this.#initialSync.beaconFlags;
   }

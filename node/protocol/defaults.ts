@@ -49,7 +49,7 @@ export const POLICY_DEFAULTS: Policy = {
   session: SESSION_DEFAULTS,
 };
 
-/** The things that the caller must give to the core, which has no access to keys, randomness or storage of its own. */
+/** The core has no keys, randomness or storage of its own, so its caller provides them. */
 export interface CoreDependencies {
   /** The id of this node. */
   readonly self: NodeId;
@@ -58,8 +58,8 @@ export interface CoreDependencies {
   /** Returns a uniformly distributed random number in [0, 1). */
   readonly rng: () => number;
   /**
-   * Looks up records that already exist as objects, so that many cores in one process can share them (see
-   * `RecordStore`). By default, no records are shared.
+   * Finds an existing object for a record, so that many cores in one process can share that object. By default, no
+   * records are shared.
    */
   readonly findSharedRecord?: SharedRecordLookup;
   /** Reads the bytes of large records from the store. By default, all records are kept in memory. */
@@ -85,9 +85,9 @@ export interface CoreOptions {
 export interface SavedCoreState {
   /** The last sequence number that this node has used for a record. */
   readonly sequence: number;
-  /** The wall-clock part of the greatest timestamp that this node has seen. */
+  /** The greatest timestamp that this node has seen consists of this wall-clock time and of `counter`. */
   readonly wallMs: number;
-  /** The logical counter of the same timestamp. */
+  /** Orders the timestamps that have the same `wallMs`. */
   readonly counter: number;
   /** The encoded metadata, such as the list of members (see state/metadata.ts), or null if none was saved. */
   readonly metadata: Uint8Array | null;

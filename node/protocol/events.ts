@@ -101,7 +101,7 @@ export type LatticeEvent =
       readonly reason: string;
     }
   /**
-   * Although the mode is P2P, new records were pushed over HTTP to members that gossip does not reach. The two counts
+   * Gossip over P2P has not reached some members, so new records were also pushed to them over HTTP. The two counts
    * cover the time since the core's previous periodic tick.
    */
   | { readonly type: 'hedged'; readonly records: number; readonly members: number }
@@ -178,9 +178,9 @@ export type LatticeEvent =
   /** The result of checking this node's wall clock has changed. `isSane` is whether the clock is considered correct. */
   | { readonly type: 'clock'; readonly isSane: boolean; readonly offsetMs: number }
   /**
-   * The timestamps of existing records are `leadMs` ahead of the true time, for example because a clock was wrong. New
-   * timestamps normally exceed all earlier ones, but from now on they follow the clock again. This node also rewrites
-   * its own affected records.
+   * The timestamps of existing records are `leadMs` ahead of the true time, for example because a clock was wrong. This
+   * node stops continuing from those timestamps, and follows its clock again. It also rewrites its own affected
+   * records.
    */
   | {
       readonly type: 'stamps';

@@ -1,9 +1,6 @@
 /**
- * Lists the node's failpoints, which are named places in the code at which a test can make the node pause or crash.
- *
- * The protocol core in this folder contains no failpoints. They are in the code that does the I/O for the core, and
- * app/failpoints.ts activates them. The list is nevertheless here, because the chaos tests import it in order to
- * trigger every failpoint.
+ * Lists the node's failpoints, which are named places in the code at which a test can make the node pause or crash. The
+ * chaos tests import this list in order to trigger every failpoint. app/failpoints.ts activates them in the node.
  */
 
 /**
@@ -14,8 +11,8 @@ export const FAILPOINTS = {
   // These two points surround a flush to disk that contains this node's own writes.
   'before-flush': 'clients',
   'after-flush': 'clients',
-  // These two points surround the responses to the clients that wrote. At the first point, only clients that watch the
-  // keys know of the writes. At the second point, the writers know too, but no other node does.
+  // These two points surround the acknowledgement of a write. Before it, only the clients that watch the key know of
+  // the write. After it, the writing client knows too, but no other node does.
   'before-acknowledgement': 'clients',
   'after-acknowledgement': 'clients',
   // These two points surround the flush that removes garbage-collected tombstones (the records of deletes).
@@ -36,7 +33,7 @@ export const FAILPOINTS_FILE = 'failpoints';
 
 /** The log messages about failpoints, which tests search for. */
 export const FAILPOINT_LOG_MESSAGES = {
-  /** This message is logged at each start. */
+  /** This message is logged at each start of a node whose failpoints are enabled. */
   enabled: 'TEST MODE: failpoints are on, and may crash this node',
   /** This message is logged before a failpoint pauses or crashes the node. */
   triggered: 'TEST MODE: a failpoint fires',

@@ -201,7 +201,7 @@ export interface RecordLoss {
   readonly members: readonly NodeId[] | null;
 }
 
-/** What a node that has lost records knows about the quorums that it was part of. See sync/recovery.ts. */
+/** What a node that has lost records still knows about the members of its write quorums. See sync/recovery.ts. */
 export interface RecoveryPlan {
   /** The other members that counted towards write quorums before the loss, as far as they are known. */
   readonly formerMembers: readonly NodeId[];
@@ -324,7 +324,7 @@ export type Input =
       readonly instance: string;
       /** Since when the second process has had the identity, in ms since the epoch. */
       readonly sinceMs: number;
-      /** Whether the identity is this node's, and the second process started before this process. */
+      /** True if `peer` is this node, and the other process is the older of the two. */
       readonly isOlder: boolean;
     }
   /** The operator has submitted signed certificates that admit or revoke members. See members/certificate.ts. */
@@ -341,8 +341,8 @@ export type Effect =
       /** The serial numbers (positions in the store) of the records to remove. */
       readonly remove: readonly number[];
       /**
-       * Has one entry for each change of a key. The first entry for a key lists the key's live records before this
-       * step.
+       * The live records that each changed key had before the change. A key that changed several times in this step has
+       * several entries, of which the first shows its state before the step.
        */
       readonly before: readonly PreviousKeyState[];
       /** The commits (groups of records with one signature) that this node signed in this step. */

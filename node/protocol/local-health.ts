@@ -1,27 +1,28 @@
 /**
- * Measures how overloaded this node is, by how late its own timers fire. This is the node's only measure of its load.
+ * Measures how overloaded this node is, by how late its own timers fire.
  *
- * A node that is short of processor time reads responses late, and its peers often run on the same machine. The node
- * therefore multiplies its timeouts and pauses by a "local health multiplier", and does less work concurrently.
+ * An overloaded node reads responses late, and could mistake healthy peers for dead. The node therefore multiplies its
+ * timeouts and pauses by a "local health multiplier", and does less work concurrently.
  *
- *   multiplier = 1 + min(8, timer delay in ms / 200)
+ *   score      = min(8, timer delay in ms / 200)
+ *   multiplier = 1 + score
  *
  *   timer delay in ms   0    20   100   200   400   1600 or more
  *   multiplier          1   1.1   1.5     2     3      9
  *
- * After a delay, the part of the multiplier above 1 (the "score") halves every 2 seconds.
+ * Once the timers are punctual again, the score halves every 2 seconds.
  *
  * @see Dadgar, Phillips, Currey: Lifeguard, DSN 2018 (arXiv:1707.00788), "local health multiplier"
  * @see awareness.go in HashiCorp's memberlist
  */
 
 /**
- * A timer delay of this length adds one to the multiplier. With both processor cores saturated, the longest delay that
- * was measured in one minute was 113 ms.
+ * A timer delay of this length adds one point to the score. For comparison, the longest delay measured in one minute on
+ * a saturated two-core machine was 113 ms.
  */
 const DELAY_PER_POINT_MS = 200;
 
-/** This is the same limit as in memberlist. Raising it delays the failover of a node that lacks processor time. */
+/** The same limit as in memberlist. A higher limit would make an overloaded node slower to detect real failures. */
 const MAX_SCORE = 8;
 
 /**
@@ -41,7 +42,9 @@ export const OVERLOADED_MULTIPLIER = 1.5;
 
 /**
  * Computes the local health multiplier, and provides a "scaled clock" that runs slower while the multiplier is high.
- * The parameters `now` and `timerDueAt` are times in ms on the monotonic clock.
+ *
+ * A *step* is the handling of one input, such as a message or a timer. The parameters `now` and `timerDueAt` are times
+ * in ms on the monotonic clock.
  */
 export class LocalHealth {
   #multiplier = 1;
@@ -50,16 +53,15 @@ export class LocalHealth {
   #scaledNow = 0;
 
   /**
-   * Updates the multiplier and the scaled clock. This must be called at the start of every step, in which the protocol
-   * core handles one input.
+   * Updates the multiplier and the scaled clock. This must be called at the start of every step.
    *
    * @param timerDueAt The time at which the earliest pending timer is or was due.
    */
   advance(now: number, timerDueAt: number): void {
     const previousStepAt = this.#lastStepAt ?? now;
 
-    // If a timer is later than the delay that gives the maximum score, the process was presumably suspended and could
-    // not receive anything. The time beyond that delay does not count as running time.
+    // If a timer is more than 1600 ms late, the process was presumably suspended and could not receive anything. So
+    // only the first 1600 ms of a delay count as running time.
     const presumedSuspendedAt = Math.max(previousStepAt, timerDueAt) + MAX_SCORE * DELAY_PER_POINT_MS;
     const runningMs = Math.min(now, presumedSuspendedAt) - previousStepAt;
 
@@ -94,9 +96,8 @@ export class LocalHealth {
   }
 
   /**
-   * The time on the scaled clock, in ms since the first step. Each interval between two steps is divided by the
-   * slowdown factor of that moment, so a timeout on this clock adapts to the load while the timeout is running. A stall
-   * of any length advances this clock by less than 200 ms.
+   * The time on the scaled clock, in ms since the first step. A timeout on this clock stretches if the load rises while
+   * it is running. Even a very long stall advances this clock by less than 200 ms.
    */
   get scaledNow(): number {
     return this.#scaledNow;

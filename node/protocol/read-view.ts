@@ -1,12 +1,15 @@
 /**
  * Defines the read-only view of the protocol core (core.ts). The HTTP API, the metrics and the test checkers use this
- * view. Nothing here changes the core, because every change goes through an `Input`.
+ * view.
  *
  * The view shows the current state in memory, which may not be on disk yet. The runtime waits until the state is
  * durable before it responds to a client.
  *
- * In this file, a member "counts" if it is included in write quorums (the `w=` parameter of a write). A lung is one of
- * the node's two transports (libp2p or HTTP), and a tombstone is the record of a delete or an expiry.
+ * Terms in this file:
+ *
+ * - A member *counts* if it is included in write quorums (the `w=` parameter of a write).
+ * - A *lung* is one of the node's two transports, libp2p or HTTP.
+ * - A *tombstone* is the record of a delete or an expiry.
  */
 import type { SyncMode } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
@@ -38,7 +41,7 @@ export interface ReadView {
    * operator has revoked the node, or admits members explicitly and has not admitted it.
    */
   isNonMember(id: NodeId): boolean;
-  /** Returns whether the state contains the author's writes in this range, or the records that replaced them. */
+  /** Returns whether this node has received the author's writes in this range, or later writes that replaced them. */
   hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean;
   /** Returns a report for each peer, in the order of first contact. */
   getPeerReports(): readonly PeerReport[];
@@ -62,9 +65,9 @@ export interface ReadView {
   listCountedMembers(): readonly NodeId[];
   /** The numbers of large values that cannot be read from the store. */
   readonly damagedValues: {
-    /** These values are requested from other members. */
+    /** The values that this node has lost, and is requesting from other members. */
     readonly lost: number;
-    /** These values cannot be accessed because a database page that leads to them is damaged. */
+    /** The values that cannot be reached, because a database page that leads to them is damaged. */
     readonly unreachable: number;
   };
   /** The reason why this node has stopped accepting writes, or null if it has not stopped. */
@@ -81,9 +84,7 @@ export interface ReadView {
    * therefore trusts no member. See sync/recovery.ts.
    */
   readonly hasMemberList: boolean;
-  /**
-   * Whether this node itself counts. It does not while it is recovering from a loss of records. See sync/recovery.ts.
-   */
+  /** Whether this node itself counts. This is false while the node is recovering lost records. */
   readonly countsForQuorum: boolean;
   /** Returns what the recovery is waiting for, or null if the node is not recovering. */
   getRecoveryReport(): RecoveryReport | null;
@@ -101,7 +102,7 @@ export interface ReadView {
 export interface RecoveryReport {
   /** What the node is fetching. */
   readonly stage: 'member_list' | 'records';
-  /** The number of members that have supplied the data and have lost no records themselves. */
+  /** The number of members that have supplied that data. A member that has lost records itself is not included. */
   readonly received: number;
   /** The number of such members that is enough to finish the stage. */
   readonly needed: number;
@@ -111,7 +112,7 @@ export interface RecoveryReport {
 
 /** What a node must know about the members even if its store is lost. It is saved in a separate file. */
 export interface MemberSnapshot {
-  /** The members that count, excluding this node. */
+  /** The members that count towards write quorums, excluding this node. */
   readonly counting: readonly NodeId[];
   /** The members from which this node has ever received a message. */
   readonly heard: readonly NodeId[];
@@ -167,8 +168,8 @@ export interface ClockReport {
   /** This node's clock minus the reference time. */
   readonly offsetMs: number;
   /**
-   * The source of the reference time. It is `peers` for the clocks of the peers. It is `stamps` for the timestamps of
-   * the stored records, which are used until the peers have confirmed this node's clock.
+   * The source of the reference time. After a start, it is the timestamps of the stored records (`stamps`). Once the
+   * peers have confirmed this node's clock, it is their clocks (`peers`).
    */
   readonly against: 'peers' | 'stamps';
 }
@@ -229,13 +230,13 @@ export interface MembersReport {
   readonly majority: number;
   /** The members that are currently silent, starting with the member that has been silent longest. */
   readonly absent: readonly AbsentMember[];
-  /** The members with which a node of a large cluster stays in contact, or null if it stays in contact with all. */
+  /** In a large cluster, this node stays in contact with only these members. Null if it stays in contact with all. */
   readonly activeView: readonly NodeId[] | null;
   /** The zones, sorted by name. */
   readonly zones: readonly ZoneReport[];
   /**
-   * The members that are suspected of admitting nodes that do not exist. `members` is the number of such nodes. See
-   * members/roster.ts.
+   * The members that seem to have admitted fake nodes to the cluster. `id` is the suspected member, and `members` is
+   * the number of its admitted nodes that seem to be fake. See members/roster.ts.
    */
   readonly suspects: readonly { readonly id: NodeId; readonly members: number }[];
 }

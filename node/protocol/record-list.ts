@@ -61,9 +61,8 @@ const MAX_RECORDS_PER_RESPONSE = 32_768;
 export const MAX_RECORDS_PER_MESSAGE = 10_000;
 
 /**
- * The cooperative functions below are generators that pause, so that other work can run. They yield after this many
- * records, or at the end of the group that they are reading. Without a pause, 10,000 records would block the thread for
- * 0.1 seconds.
+ * The functions named `…Cooperatively` pause after about this many records, so that other work can run. Without a
+ * pause, 10,000 records would block the thread for 0.1 seconds.
  */
 const RECORDS_PER_YIELD = 256;
 
@@ -262,7 +261,7 @@ function readGroup(
   const groupSize = reader.readVarint() + 1;
   if (groupSize > maxGroupSize)
     throw new CodecError(`group of ${groupSize} records, at most ${maxGroupSize}`);
-  // The commit's first record has the index 0, so this checks the group's header.
+  // This validates `leafCount` and `firstSequence`, by checking the position of the commit's first record (index 0).
   checkPositionInCommit(leafCount, 0, firstSequence);
 
   // All records of the group share this object. The signed message is filled in below, once the tree's root is known.
@@ -283,7 +282,7 @@ function readGroup(
       signedStatement: signedCommit,
     };
     const record = readReceivedRecord(reader, recordHeader, maxBodyBytes);
-    // The record's id is its leaf in the tree. It is read in place from the record's encoding for the store.
+    // The record's id is its leaf in the tree. The id lies at `STORED_ID_OFFSET` in `storedForm`.
     tree.addLeafFromBytes(index, record.storedForm, STORED_ID_OFFSET);
     group.push(record);
     expectedIndex = index + 1;
@@ -336,7 +335,10 @@ export function estimateRecordListBytes(records: readonly SignedRecord[]): numbe
 export class RecordListSizeEstimator {
   #recordCount = 0;
   #previous: SealedRecord | null = null;
-  /** The current run of consecutive records of one commit: its first index, and the number of hashes that it needs. */
+  /**
+   * The latest stretch of records with consecutive indexes in one commit: its first index, and how many tree hashes it
+   * needs.
+   */
   #run = { firstIndex: 0, hashCount: 0 };
 
   /**

@@ -17,18 +17,19 @@ import type { CoreOptions } from './defaults.ts';
 const KIB = 1_024;
 
 /**
- * The minimum and maximum of each limit. The keys are logged and are part of the hash from which each value is derived,
- * so renaming a key changes the limits that a seed produces.
+ * The minimum and maximum of each limit. Each value is derived from a hash of the seed and the limit's name, so
+ * renaming a limit changes its value. The names also appear in the log.
  */
 export const SMALL_LIMIT_RANGES = {
-  // These limits apply to anti-entropy, in which two nodes compare their states and transfer the difference in pages.
+  // These limits apply to anti-entropy sessions, in which two nodes compare their states and transfer the difference in
+  // pages.
   pageBytes: [4 * KIB, 64 * KIB],
   pageRecords: [8, 128],
   /** The number of hashes in a response. The record ids of a small Merkle subtree must all fit into one response. */
   hashesMax: [256, 1_024],
   /** The number of Merkle subtrees that one request compares. */
   subtreesMax: [2, 32],
-  /** The number of missing writes above which a session may be reported as a snapshot of the whole state. */
+  /** A session must transfer more writes than this to be reported as a snapshot (a copy of the whole state). */
   snapshotMin: [16, 256],
   /** The number of missing records above which a node fetches each record from only one peer at a time. */
   fetchMin: [4, 64],
@@ -39,7 +40,7 @@ export const SMALL_LIMIT_RANGES = {
   // These limits apply to sending new records by gossip and by direct pushes.
   batchBytes: [KIB, 16 * KIB],
   queueRecords: [8, 64],
-  /** The number of received records that a node announces to other members. */
+  /** A node tells other members about records that it has received only if there are at most this many. */
   announceMax: [2, 32],
 
   // These limits apply to background work: collecting tombstones, correcting timestamps and checking the store.
@@ -63,8 +64,8 @@ export const SMALL_LIMIT_RANGES = {
   /** The number of queued entries at which writes go to the core without waiting for the next flush to disk. */
   stepEntriesMax: [1, 8],
   /**
-   * A flush rewrites the store's whole metadata if it has at most this size, and otherwise appends only the changes.
-   * The metadata of a test cluster with five members exceeds this range, so the tests exercise the appending.
+   * Up to this size, a flush rewrites the store's whole metadata. Above it, a flush appends only the changes. The
+   * metadata of five members exceeds 256 bytes, so a test cluster exercises the appending.
    */
   wholeBytesMax: [1, 256],
   /**

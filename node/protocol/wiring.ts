@@ -103,8 +103,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
 
   // These modules hold the records, and decide which records are accepted.
   const bodies = new RecordBodies(dependencies.bodies ?? null);
-  // A stable serial above 0 means that the member has been found in sync with this node at least once. If that is true
-  // of all members, none of them has a write of this node that this node has lost.
+  // `getStableSerial` returns 0 until the member has been found in sync with this node. After a sync with every member,
+  // this node has got back any of its own writes that it had lost.
   const hasSyncedWithAllMembers = (): boolean =>
     members.size > 0 && members.every((id) => reconciler.getStableSerial(id) > 0);
   const replica: Replica = new Replica(
@@ -181,7 +181,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       step,
       replica,
       hasMembers: () => members.size > 0,
-      // Only the clocks of counted members are compared with this node's clock. A node without any uses all peers.
+      // Only members that count towards quorums vote on the correct time. If there are none, all peers vote.
       canVote: (id) => members.countedMemberCount === 0 || members.isCounted(id),
       areWritesStopped: () => duplicateIdGuard.writeStopReason !== null || initialSync.isHealing,
     },
@@ -192,8 +192,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
   const isExpectedToRespond = (id: NodeId): boolean => {
     if (!reachability.isExpectedToRespond(id)) return false;
 
-    // In a large cluster, a brief contact gives a passive member an HTTP link even if the member is reported as down.
-    // The link alone is therefore not enough.
+    // In a large cluster, a passive member passes the check above even if it is reported as down. Such a member must
+    // also have been seen recently. `activeMembers` is null in a small cluster.
     const isReportedDown = view.activeMembers !== null && view.isDown(id);
     return !isReportedDown || wasSeenRecently(id);
   };

@@ -63,9 +63,8 @@ export const HTTP_ADDRESS_LOOKUP_OPTIONS: AddressLookupOptions = {
 };
 
 /**
- * The maximum number of distinct addresses that are accepted from one member within `ADDRESS_EXPIRY_MS`. The value is a
- * guess, and equals two full responses. With a much higher limit, a malicious member could push the addresses of other
- * members out of a lung.
+ * The maximum number of distinct addresses that are accepted from one member within `ADDRESS_EXPIRY_MS`. The value is
+ * an estimate. With a much higher limit, a malicious member could crowd out the addresses of other members.
  */
 const MAX_ADDRESSES_PER_MEMBER = 32;
 

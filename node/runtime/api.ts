@@ -132,8 +132,9 @@ export class Api implements LatticeApi {
       });
     }
 
-    // A node that lacks records could misjudge a precondition, the number of members, or whether a deleted key exists.
-    // Such a write waits until the node has caught up. `#isCaughtUp` explains the two requirements.
+    // A node that lacks records could misjudge a precondition, the number of members, or whether a key exists. Such a
+    // write waits until the node has caught up. A precondition needs `all` records. The other cases need only enough
+    // records to report the `absence` of a key.
     const dependsOnRecords = (): boolean =>
       precondition !== null || dependsOnMemberCount || this.#hasDeleteOfAbsentKey(entries);
     const requirement = precondition === null ? 'absence' : 'all';
@@ -145,7 +146,7 @@ export class Api implements LatticeApi {
 
     const submitWrite = (): Promise<WriteOutcomeWithRoot> =>
       diskReserve.writeIfSpaceAllows(entries, () => driver.write(entries, precondition, acks, deadlineMs));
-    // A node does not count for quorums while it is recovering.
+    // A recovering node does not count for quorums, so a conditional write or a write with a quorum must wait.
     const mustWaitForRecovery = !core.countsForQuorum && needsQuorumMember({ precondition, acks });
     if (!mustWaitForRecovery) return submitWrite();
 
@@ -186,13 +187,13 @@ export class Api implements LatticeApi {
   }
 
   /**
-   * Returns an error if damage to the store rules out the write. LMDB, the store's database, cannot remove a value that
-   * lies behind a damaged page. The flush that replaces such a value would fail, and so would all later flushes.
+   * Returns an error if damage to the store rules out the write. The store's database, LMDB, cannot remove a value that
+   * it can reach only through a damaged page. Replacing such a value would make this flush and all later flushes fail.
    */
   #findDamageError(entries: readonly WriteEntry[]): NodeHealingError | null {
     const { isHealing, damagedValues, state } = this.#dependencies.core;
     if (isHealing) return new NodeHealingError(HEALING_MESSAGE);
-    // An unreachable value is one that lies behind a damaged page.
+    // `unreachable` is the number of such values.
     if (damagedValues.unreachable === 0) return null;
 
     const areOldValuesIntact = entries.every(({ key }) => state.getLiveRecords(key).every(isBodyAvailable));
@@ -209,8 +210,11 @@ export class Api implements LatticeApi {
   }
 
   /**
-   * Returns whether the node has caught up far enough to claim that a key is absent (`absence`), or that it has all
-   * records (`all`). A node that reaches no other member may claim the first, as it would during any partition.
+   * Returns whether the node has caught up far enough for the requirement:
+   *
+   * - `all`: The node must have fetched the records of the other members.
+   * - `absence`: It is also enough that the node has found no reachable member. It may then report a key as absent, as
+   *   it would during a partition.
    */
   #isCaughtUp(requirement: CatchUpRequirement): boolean {
     const { initialSync } = this.#dependencies.core;
@@ -224,15 +228,13 @@ export class Api implements LatticeApi {
   #isWaitingToJoin(): boolean {
     const { core, identity, environment } = this.#dependencies;
 
-    // The version vector names the author of every record that the node has seen. Members admit each other by writing
-    // records, so the vector names every member that this node has met, even one that has left since.
+    // Members admit each other by writing records. The version vector lists the author of every record that this node
+    // has seen. It therefore names every member that this node has ever met.
     const { vector } = core.state;
     const isSelfAnAuthor = vector.countAuthorRanges(identity.id) > 0;
     const otherAuthorCount = isSelfAnAuthor ? vector.authorCount - 1 : vector.authorCount;
 
-    // Another author is not always a member, because the operator is an author too. The operator's admission of this
-    // node reveals nothing about the other members. Other authors therefore count only if the node also has the member
-    // list.
+    // The other author may be only the operator, who admitted this node. So the member list must have arrived too.
     const hasMetMembers = otherAuthorCount > 0 && core.hasMemberList;
     // `counted` is the number of members, including this node.
     if (hasMetMembers || core.getMembersReport().counted > 1) return false;
@@ -252,10 +254,13 @@ export class Api implements LatticeApi {
     return this.#keyReader.read(key, options?.isForProof);
   }
 
+  /**
+   * Describes the writes as spans, from which a client's session token is built. A span is a range of one author's
+   * sequence numbers.
+   */
   computeSpans(writes: Parameters<LatticeApi['computeSpans']>[0]): readonly WriteSpan[] {
     const { state } = this.#dependencies.core;
-    // A span is a range of one author's sequence numbers, from which a client's session token is built. A dot is a
-    // record's author and sequence number. A write without a dot stands for its key's current records.
+    // A dot is a record's author and sequence number. If a write has no dot, those of its key's records are used.
     const listCurrentDots = (key: string) => state.getLiveRecords(key).map((record) => record.dot);
     const dots = writes.flatMap((write) => write.dot ?? listCurrentDots(write.key));
 

@@ -1,14 +1,14 @@
 /**
- * Streams a backup of the node's records while the node keeps serving (see ADR 46). The backup route of the HTTP API
- * and the `salvage` command use it. protocol/backup/format.ts defines the file format.
+ * Streams a backup of the node's records while the node keeps serving (ADR 46). protocol/backup/format.ts defines the
+ * file format.
  *
- * The backup scans the live records (those that no later write has replaced) once, a page at a time. Keys that change
- * during the scan are sent again. The last few changed keys are sent without a pause, together with the signed Merkle
- * root of the state, so the file holds exactly the state of that moment.
+ * The backup scans the live records (those that no later write has replaced) once, a page at a time. It pauses after
+ * each page. While clients write, the pauses limit it to a twentieth of the main thread's time.
+ *
+ * Keys that change during the scan are sent again. A final, synchronous step sends the last few changed keys and the
+ * signed Merkle root of the state. The file therefore holds exactly the state of that moment.
  *
  * A value that the store cannot read is left out. The file then names its key, and the signed root excludes its record.
- *
- * Pages are small and far apart. While clients write, a backup uses a twentieth of the main thread's time.
  */
 import type { Clock, Identity } from '../ports.ts';
 import { BackupWriter, type ResumePosition } from '../protocol/backup/format.ts';
@@ -44,20 +44,19 @@ export const BACKUP_OPTIONS = {
   /** The maximum number of changed keys that are sent in the final step, with the root. They take a few ms. */
   maxKeysInFinalStep: 200,
   /**
-   * The maximum number of changed keys that may be deferred until the end of the scan. An interrupted backup can be
-   * resumed only from before the first changed key in the file, so the later those keys are sent, the better.
+   * During the scan, changed keys are sent only when more than this many are waiting. Sending them late is better,
+   * because an interrupted backup cannot be resumed beyond the first changed key in the file.
    */
   maxDeferredKeys: 50_000,
   /**
-   * The maximum number of changed keys that have not been sent again, which take about 20 MB. Above this limit, the
-   * backup fails, because its reader is slower than the writers.
+   * If more changed keys than this are waiting, the backup fails, because its reader is slower than the writers. That
+   * many keys take about 20 MB.
    */
   maxChangedKeys: 100_000,
   /**
-   * The backup also fails if it sends this many pages of changed keys, about 250 MB, without gaining on the writers. It
-   * gains whenever the number of unsent keys reaches a new minimum. `maxChangedKeys` does not cover this case, because
-   * writers may overwrite the same few keys forever. The value is a guess. A higher value lets a backup outlast longer
-   * bursts of writes.
+   * The backup also fails if it sends this many pages of changed keys (about 250 MB) while the number of waiting keys
+   * reaches no new minimum. This happens if writers overwrite the same keys forever. The value is a guess. A higher
+   * value lets a backup outlast longer bursts of writes.
    */
   maxPagesWithoutProgress: 2_000,
   /**

@@ -155,7 +155,7 @@ export class ChangeLog {
     // mutation point: is-unchanged
     if (snapshot.version === previousVersion) return;
 
-    // The view holds the key's records, and is null if there are none. A value that expires leaves an expiry tombstone.
+    // `view.winner` is the key's current record. When a value expires, a special delete record (tombstone) replaces it.
     const isExpired = snapshot.view !== null && isExpiryTombstone(snapshot.view.winner);
     const entry = snapshot.version === null ? null : toReadEntry(snapshot);
     const change: KeyChange = { key, entry, isExpired };

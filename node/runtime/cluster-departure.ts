@@ -27,10 +27,7 @@ export interface ClusterDepartureDependencies {
   readonly endProcess: () => void;
 }
 
-/**
- * The pause between two checks of the members' progress. Members report their state with each heartbeat, which is twice
- * a second when they are idle.
- */
+/** The pause between two checks of the members' progress. */
 const POLL_INTERVAL_MS = 100;
 /** The longest time to wait until the other members have this node's data. The value is a guess. */
 const HANDOVER_TIMEOUT_MS = 30_000;
@@ -85,8 +82,8 @@ export class ClusterDeparture {
     // A member first has the data in memory, and then confirms that the data is on its disk.
     const membersWithData = new Set<NodeId>();
     const membersWithDataOnDisk = new Set<NodeId>();
-    // The serial number (the position in this node's store) of the last record that must be handed over. It is read
-    // once, after the first pause in the loop.
+    // The store numbers its records with serial numbers. This is the number of the last record that must be handed
+    // over. The first iteration of the loop sets it.
     let lastSerial: number | null = null;
 
     while (membersWithDataOnDisk.size < majority) {
@@ -113,16 +110,19 @@ export class ClusterDeparture {
     const hasLeft = await this.#writeDepartureRecord();
     return hasLeft
       ? null
-      : 'Too few members confirmed its departure. Check that the other nodes are running and reachable, and ' +
-          'retry.';
+      : 'Too few members could be reached to record its departure. Check that the other nodes are running ' +
+          'and reachable, and retry.';
   }
 
   /**
-   * Lists the members whose last report shows that they have all of this node's data, at least in memory.
+   * Lists the members whose last report shows that they have all of this node's data, at least in memory. There are two
+   * kinds of proof:
    *
-   * An equal Merkle root proves that. While other members accept writes, however, the roots are never equal. A member's
-   * `stableSerial` then serves as the proof: the member has all of this node's records up to that serial number. It
-   * must be greater than `lastSerial`, because only a greater number shows that the member's report is recent.
+   * - The member's Merkle root (a hash of all its data) equals this node's root.
+   * - The member's `stableSerial` has passed `lastSerial`. The member has all of this node's records up to
+   *   `stableSerial`. An equal number is not enough, because it could come from an old report.
+   *
+   * The second proof is needed because the roots keep differing while other members accept writes.
    */
   #listMembersWithAllData(lastSerial: number): readonly NodeId[] {
     const { core } = this.#dependencies;
@@ -150,7 +150,7 @@ export class ClusterDeparture {
           need: 'majority',
           timeoutMs: ACKNOWLEDGEMENT_TIMEOUT_MS,
         });
-        // The reason `acks` means that too few members acknowledged the record. It is on this node's disk nevertheless.
+        // A failure with the reason `acks` means that the record was written, but too few members acknowledged it.
         const isWritten = outcome.ok || outcome.reason === 'acks';
         if (isWritten) return true;
         if (!hasUncertainAttempt) return false;
@@ -163,9 +163,8 @@ export class ClusterDeparture {
   }
 
   /**
-   * Makes members confirm that their data is on disk, because a member also reports data that it has only in memory.
-   * For this purpose, this node writes a record which announces that it is leaving. A member acknowledges that record
-   * only after it has flushed the record and all earlier data.
+   * Makes members confirm that their data is on disk. This node writes a preliminary `leaving` record, which does not
+   * end its membership. A member acknowledges that record only after it has flushed the record and all earlier data.
    *
    * @returns the members that signed an acknowledgement, or null if fewer than `requiredCount` other members did
    */

@@ -14,9 +14,9 @@ import { tryReadRecordKey } from '../protocol/state/record-key.ts';
 /**
  * The load yields to the event loop at this interval, so that requests are served in the meantime.
  *
- * V8 needs the pauses too, because an almost finished garbage collection waits for the end of the current turn of the
- * event loop. The heap grows while it waits, and never shrinks again. The growth is 18 MB with an interval of 20 ms, 9
- * MB with 4 ms, and 2 MB with 2 ms.
+ * Short intervals also save memory. V8 finishes a garbage collection only between turns of the event loop, and the heap
+ * grows permanently while it waits. It grows by 18 MB with an interval of 20 ms, by 9 MB with 4 ms, and by 2 MB with 2
+ * ms.
  */
 const YIELD_INTERVAL_MS = 2;
 

@@ -1,19 +1,17 @@
 /**
- * Keeps a reserve of free disk space, so that deletes still work when the disk is nearly full. Shortly before the store
- * would fill its disk, the reserve refuses new values, both from clients (api.ts) and from other cluster members
- * (protocol/state/quotas.ts). Without the reserve, a flush that finds no space would be retried until it succeeds, and
- * would block all later writes, including deletes (see group-commit.ts).
+ * Keeps a reserve of free disk space, so that deletes still work when the disk is nearly full. A delete needs space
+ * because it writes a record, called a tombstone, which is garbage-collected later.
  *
- * A delete needs space too, because it writes a record called a tombstone, which is garbage-collected later.
+ * When only the reserve is left, new values are refused, both from clients and from other cluster members. Otherwise, a
+ * write to the full disk would be retried for ever, and would block all later writes, including deletes.
  *
- * The store is an LMDB database: a B-tree in one file that consists of pages. That file never shrinks, and every
- * transaction needs space after the last page (see storage/preallocation.ts). A delete frees only pages inside the
- * file, and no disk space. So that deletes still let the node accept writes again, the reserve shrinks when fewer pages
- * hold data. The new writes then reuse the free pages.
+ * The store is an LMDB database: a B-tree in one file that consists of pages. A delete frees pages inside the file, but
+ * the file never shrinks. The reserve therefore shrinks as fewer pages hold data. After enough deletes, the node
+ * accepts new values again, and they reuse the free pages.
  *
  * A measurement (`DiskSpace`) has these fields:
  *
- * - `roomBytes` is the space that is left after the file's last page.
+ * - `roomBytes` is the space that is left after the file's last page. Every transaction needs some of it.
  * - `usedBytes` is the size of the file up to the end of that page.
  * - `liveBytes` is the part of `usedBytes` that holds data, and `leafBytes` is the part of that in leaf pages.
  *
@@ -50,7 +48,10 @@ export const NEARLY_FULL_RATIO = 0.85;
 const MIB = 1_048_576;
 const PAGE_BYTES = 4_096;
 
-/** The part of the reserve that does not shrink with the pages in use. The value is a guess. */
+/**
+ * The reserve is the sum of a fixed part and three parts that shrink as data is deleted. This is the fixed part. The
+ * value is a guess.
+ */
 const FIXED_RESERVE_BYTES = 2 * MIB;
 /** The part of the reserve for garbage collection. Collecting 500 tombstones may need this much. */
 const COLLECTION_RESERVE_BYTES = 4 * MIB;
@@ -65,7 +66,10 @@ const MAX_LEAF_RESERVE_BYTES = 64 * MIB;
  * small disk unused.
  */
 const PROPORTIONAL_RESERVE_RATIO = 1 / 4;
-/** The limit on the proportional part of the reserve. Removing 8,192 collected tombstones at once may need 160 MiB. */
+/**
+ * The limit on the proportional part of the reserve. It leaves room to remove 8,192 tombstones in one transaction,
+ * which may need 160 MiB.
+ */
 const MAX_PROPORTIONAL_RESERVE_BYTES = 256 * MIB;
 /** A smaller store has no reserve. If its disk is full, another program has filled it, and deletes would not help. */
 const MIN_STORE_BYTES_FOR_RESERVE = 4 * MIB;
@@ -86,8 +90,9 @@ const MAX_MEASUREMENT_AGE_MS = 100;
  */
 const NEAR_LIMIT_RATIO = 1 / 4;
 /**
- * Refused records are requested again only when there is some headroom, so that they are not refused again at once. The
- * headroom is `HEADROOM_FRACTION` of the store's size, but at most this limit. The value is a guess.
+ * This node requests refused records again only when it has some spare space, called headroom. Otherwise it would
+ * refuse them again at once. The headroom is `HEADROOM_FRACTION` of the store's size, but at most this limit. The value
+ * is a guess.
  */
 const MAX_REQUIRED_HEADROOM_BYTES = 64 * MIB;
 
@@ -101,7 +106,10 @@ export class DiskReserve implements DiskQuota {
   #pendingBytes = 0;
   /** The estimated space for all accepted entries that the last measurement does not include. */
   #unmeasuredBytes = 0;
-  /** The estimated space for the members' records that the protocol core has accepted in its current step. */
+  /**
+   * The estimated space for the members' records that the protocol core has accepted in its current step. A step is the
+   * processing of one input, such as a message.
+   */
   #currentStepBytes = 0;
   /** Whether the store was near its limit at the last check. */
   #isNearLimit = false;
@@ -152,8 +160,8 @@ export class DiskReserve implements DiskQuota {
 
   /** Sets space aside for a member's record, and returns false if the record does not fit. */
   tryReserve(record: IncomingEntry): boolean {
-    // The node keeps the cluster's own data, such as its membership, under keys for which `isReserved` is true. Like
-    // deletes, those keys may use the disk reserve, so that a full node still learns who is a member.
+    // `isReserved` is unrelated to the disk reserve. It recognises the keys of the cluster's own data, such as the list
+    // of members. Those keys may use the disk reserve, so that a full node still learns who is a member.
     const canUseReserve = isReserved(record.key);
     const bytes = this.#estimateBytesIfFitting([record], canUseReserve);
     if (bytes === null) {
@@ -176,8 +184,8 @@ export class DiskReserve implements DiskQuota {
   }
 
   /**
-   * Returns whether there is room for the records that were refused. After a result of true, the core requests those
-   * records again, so the refusal is forgotten.
+   * Returns whether there is room for the records that were refused. If so, this method also forgets the refusal,
+   * because the caller then requests those records again.
    */
   hasHeadroom(): boolean {
     if (this.isRefusingRecords) return false;
@@ -193,6 +201,7 @@ export class DiskReserve implements DiskQuota {
     const space = this.#dependencies.measureSpace();
     if (space === null) return false;
 
+    // A small store has no reserve, so it refuses nothing. The extra MiB is room for the refused records.
     const isTooSmallForReserve = space.liveBytes + this.#pendingBytes + MIB < MIN_STORE_BYTES_FOR_RESERVE;
     if (isTooSmallForReserve) return false;
 
@@ -209,7 +218,7 @@ export class DiskReserve implements DiskQuota {
     const space = this.#dependencies.measureSpace();
     if (space === null || space.liveBytes < MIN_STORE_BYTES_FOR_RESERVE) return false;
 
-    // With this much spare space, the data takes exactly `NEARLY_FULL_RATIO` of the space that it could take.
+    // For example, at a ratio of 0.85, the node warns when there are fewer than 15 spare bytes per 85 bytes of data.
     const warningThresholdBytes = space.liveBytes * (1 / NEARLY_FULL_RATIO - 1);
     return this.isRefusingRecords || computeSpareBytes(space) < Math.max(MIB, warningThresholdBytes);
   }
@@ -222,7 +231,7 @@ export class DiskReserve implements DiskQuota {
     const bytes = this.#currentStepBytes;
     this.#currentStepBytes = 0;
 
-    // Near the limit, the flush is not deferred, because pending records would hold space that other writes need.
+    // Near the limit, the records are flushed at once, so that their reserved space is released sooner.
     const flushResult = this.#isNearLimit
       ? this.#driver?.waitForFlush()
       : this.#driver?.waitForScheduledFlush();

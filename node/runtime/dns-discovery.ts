@@ -1,10 +1,10 @@
 /**
  * Discovers the other cluster members through one DNS name that resolves to all of them, such as the name of a scaled
- * Compose service or of a headless Kubernetes service. The name is resolved periodically, and app/peer-discovery.ts
- * passes each address to the node's two lungs (its transports, libp2p and HTTP). Addresses are never withdrawn, because
- * the lungs themselves forget an address that stops responding.
+ * Compose service or of a headless Kubernetes service. The name is resolved periodically, and each address is passed to
+ * the node's transports. Addresses are never withdrawn, because the transports themselves forget an address that stops
+ * responding.
  *
- * If the name has IPv4 addresses, its IPv6 addresses are ignored. Each lung would otherwise dial every member twice.
+ * If the name has IPv4 addresses, its IPv6 addresses are ignored. Every member would otherwise be dialled twice.
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Clock } from '../ports.ts';
@@ -33,7 +33,7 @@ export interface DnsDiscoveryOptions {
    * `BACKOFF_FACTOR`, up to `maxIntervalMs`.
    */
   readonly minIntervalMs: number;
-  /** The longest pause between two lookups. Default 5000 ms. Every member finds a new replica within this time. */
+  /** The longest pause between two lookups. Default 5000 ms. A new node is found within this time. */
   readonly maxIntervalMs: number;
 }
 

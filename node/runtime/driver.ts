@@ -125,9 +125,9 @@ export class Driver {
   /**
    * The unfinished writes by request id.
    *
-   * Each write is wrapped in an object that is set to null when the write finishes. Deleting the map entry is not
-   * enough: V8 keeps the old hash tables of a busy map until the next full garbage collection, and those tables would
-   * keep every request that they refer to alive.
+   * Each write is in a wrapper, whose field is set to null when the write finishes. That frees the write's memory
+   * early. Deleting the entry is not enough, because V8 keeps old copies of a busy map until the next full garbage
+   * collection.
    */
   readonly #pendingWrites = new Map<number, { write: PendingWrite | null }>();
   /** The callbacks of the members' unanswered requests, by exchange id. An exchange is a request with its response. */
@@ -402,7 +402,7 @@ export class Driver {
         this.#performOnLung('p2p', effect);
         return;
       case 'poll':
-        // A poll contains this node's Merkle root, so it expedites the flush just as `#sendHeartbeat` does.
+        // A poll contains this node's Merkle root, and members assume that the state behind that root is on disk.
         this.#groupCommit.expediteFlush();
         this.#performOnLung('http', effect);
         return;
@@ -413,7 +413,8 @@ export class Driver {
         this.#setTimer(effect.timer, effect.afterMs);
         return;
       case 'emit':
-        // The core has garbage-collected tombstones (the records of deletes). Tests can pause or crash that flush.
+        // The core has garbage-collected tombstones (the records of deletes). The flush that removes them from the disk
+        // is marked, so that tests can pause or crash the node there.
         if (effect.event.type === 'collected') this.#groupCommit.markPurge();
         this.#dependencies.emit(effect.event);
         return;
@@ -550,9 +551,8 @@ export class Driver {
         this.dispatch({ type: 'timer', timer });
       };
 
-      // The timer `collect` garbage-collects tombstones, and first waits for the disk. Otherwise the collected
-      // tombstones would pile up faster than the disk removes them, and the resulting large flushes would delay
-      // clients' writes.
+      // The timer `collect` removes tombstones, and waits for the previous flush first. Otherwise the removals would
+      // pile up into large flushes, which would delay clients' writes.
       const flushResult = timer === 'collect' ? this.waitForFlush() : true;
       const mustWaitForFlush = typeof flushResult !== 'boolean';
       if (mustWaitForFlush) void flushResult.then(() => setImmediate(fire));

@@ -37,14 +37,15 @@ type RequestEffect = Extract<RecordEffect, { readonly type: 'send-request' }>;
 type ResponseEffect = Extract<RecordEffect, { readonly type: 'send-response' }>;
 
 /**
- * Returns a copy of the effect whose message has the given Merkle root. Messages without a root stay unchanged. The
- * caller passes the root of the state on disk, because a member with an equal root concludes that this node has stored
- * the member's records.
+ * Returns a copy of the effect whose message has the given Merkle root. Messages without a root stay unchanged.
+ *
+ * Pass the root of the state on disk. A member that sees its own root concludes that this node has stored all its
+ * records.
  */
 export function replaceMessageRoot(effect: RecordEffect, root: Digest): RecordEffect {
-  // Gossip (`publish`) and refusals have no root. The first and the last statement have the same result, and are
-  // separate only so that TypeScript can narrow the message type.
+  // Requests and responses are handled separately only so that TypeScript can narrow the message type.
   if (effect.type === 'send-request') return { ...effect, message: { ...effect.message, root } };
+  // Gossip (`publish`) and refusals have no root.
   if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
   return { ...effect, message: { ...effect.message, root } };
 }
@@ -83,7 +84,7 @@ function restrictRequest(effect: RequestEffect, unflushedIds: ReadonlySet<Record
 function restrictResponse(effect: ResponseEffect, unflushedIds: ReadonlySet<RecordId>): ResponseEffect {
   const { message } = effect;
   switch (message.type) {
-    // The member has requested the records that it lacks. This is the response that normally has a version vector.
+    // The member has requested the records that it lacks. Only this response has a version vector, which is emptied.
     case 'missing': {
       const records = selectDurableRecords(message.records, unflushedIds);
       return { ...effect, message: { ...message, vector: EMPTY_VERSION_VECTOR, records } };

@@ -64,7 +64,7 @@ export interface FairSchedulerDependencies {
  */
 export type Task<T = void> = Generator<void | Promise<void>, T, void>;
 
-/** Lets a task use up the time slice faster, which leaves more time for clients' requests. */
+/** A task can raise its `weight` to end the time slice sooner. That leaves more time for clients' requests. */
 export interface TaskCost {
   /** The factor by which the task's time counts against the time slice. It starts at 1, and the task may raise it. */
   weight: number;
@@ -106,8 +106,8 @@ interface Inbox {
   /** Whether the active task is waiting for a promise. */
   isPaused: boolean;
   /**
-   * The processor time that the inbox has used. A new inbox starts level with the busy inboxes (see `#virtualTimeMs`)
-   * and not at 0. Otherwise a sender that was idle could take over the scheduler until it had caught up.
+   * The processor time that the inbox has used. A new inbox starts at `#virtualTimeMs`, the level of the busy inboxes.
+   * If it started at 0, it would be chosen every time until it had caught up with them.
    */
   usedCpuMs: number;
 }

@@ -1,18 +1,18 @@
 /**
- * The group commit writes the changes of the protocol core to disk in groups. Only when a group is on disk does it
- * release the effects that depend on the group: replies to clients, and messages to other cluster members (see ADR 2,
- * "persist before send"). The driver (driver.ts) is its only user.
+ * Writes the changes of the protocol core to disk in groups. The core does no I/O itself, and returns effects, such as
+ * a reply to a client or a message to another cluster member. An effect that depends on a group is held back until that
+ * group is on disk (ADR 2, "persist before send").
  *
  * One group is flushed at a time, and everything that arrives in the meantime joins the next group. Clients' writes
- * wait in a queue. A flush begins by passing all of them to the core in one step, so that they share one signature (see
- * ADR 30).
+ * wait in a queue. A flush begins by passing all of them to the core in one step, so that the core signs them together
+ * (ADR 30).
  *
  * The next flush starts at one of three times:
  *
- * 1. If writes are waiting, but fewer than were in flight at the last flush, it starts after `lingerMs` or as soon as
- *    the missing writes have arrived. Waiting pays off, because clients usually write again soon after their response,
- *    and a group of sixteen records costs about as much to sign and replicate as a single record. PostgreSQL's
- *    `commit_delay` and `commit_siblings` work similarly.
+ * 1. If writes are queued and more are expected, it lingers until they arrive, but at most for `lingerMs`. For example,
+ *    after a flush with ten writes, ten are expected, because clients usually write again soon after their response.
+ *    Waiting pays off, because sixteen records cost about as much to sign and replicate as one. PostgreSQL's
+ *    `commit_delay` works similarly.
  * 2. Otherwise, if somebody waits for the group or the group is large, it starts at the end of this turn of the event
  *    loop.
  * 3. If the group has only records that other members sent by gossip, it is deferred until `deferredFlushIntervalMs`
@@ -20,8 +20,8 @@
  *    would take up to a fifth of a cluster's processor time.
  *
  * A failed flush is retried until it succeeds. In the meantime, its writes and all later writes are refused, and
- * members receive nothing that is not on disk. A client whose write was refused cannot know whether the write will take
- * effect. A flush that takes too long counts as failed until it ends.
+ * members receive nothing that is not on disk. A refused write may still take effect if a retry stores it. A flush that
+ * takes too long counts as failed until it ends.
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, BatchWriter, RecordBatch, Logger, StoreMeta } from '../ports.ts';
@@ -49,7 +49,7 @@ export interface GroupCommitOptions {
    * of heavy load.
    */
   readonly lingerMs: number;
-  /** A flush waits for further writes only if at least this many were in flight. The default of 4 is a guess. */
+  /** A flush lingers only if it expects at least this many writes. The default of 4 is a guess. */
   readonly minWritesToLinger: number;
   /**
    * A flush with this many writes never waits for more. Default 16, because a larger group saves little and leaves the
@@ -183,8 +183,8 @@ export class GroupCommit {
   }
 
   /**
-   * The root and size after the last successful flush, or at the start if there was none. During back-to-back flushes
-   * of other members' records, the value may be that of an earlier flush.
+   * The root and size of the state on disk. The value may lag behind while flushes without client writes follow each
+   * other without a pause.
    */
   get durableState(): RootAndSize {
     return this.#durableState;
@@ -220,7 +220,7 @@ export class GroupCommit {
     this.#scheduleFlush();
   }
 
-  /** Notes that the next flush purges tombstones, so that the flush passes the failpoints of a purge. */
+  /** Notes that the next flush purges tombstones. That flush then also calls the failpoints for a purge. */
   markPurge(): void {
     this.#hasPendingPurge = true;
   }
@@ -291,8 +291,8 @@ export class GroupCommit {
   }
 
   /**
-   * Returns the live (not yet replaced) records of a key as they are on disk, with the winning record first. A large
-   * record lacks its value if the running flush has just removed that value from the store.
+   * Returns the current records of a key as they are on disk. Concurrent writes can leave several records, and the
+   * winner comes first. A large record lacks its value if the running flush has just removed that value from the store.
    */
   readDurableRecords(key: string): readonly SignedRecord[] {
     const previousRecords = this.#findRecordsBeforeUnflushedChanges(key);
@@ -396,9 +396,9 @@ export class GroupCommit {
         ? this.#store(batch)
         : this.#storeWithFailpoints(reachFailpoint, batch, hasWrites);
 
-    // Replies to writes need the Merkle root of exactly this group, so it is computed before the core's next step.
-    // Groups without writes skip this. When many such groups arrive in a row, computing their roots would take longer
-    // than storing their records.
+    // The store is now writing. Replies to writes need the Merkle root of exactly this group, so the root is computed
+    // before the `await` below lets the core take another step. Groups without writes skip this, because computing
+    // their roots can take longer than storing their records.
     const stateOfGroup = hasWrites ? this.#computeRootAndSize() : null;
     const isStored = await storeResult;
     if (!isStored) {
@@ -487,7 +487,7 @@ export class GroupCommit {
     for (const effect of messagesToMembers) perform(effect);
   }
 
-  /** Calls `#store`, and passes the failpoints before and after it. */
+  /** Calls `#store`, and calls the failpoints before and after it. */
   async #storeWithFailpoints(
     failpoint: FailpointHook,
     batch: RecordBatch,
@@ -567,8 +567,8 @@ export class GroupCommit {
   }
 
   /**
-   * Drops the held effects because the node stops while the store refuses writes. `#isFlushActive` stays true, because
-   * the metadata of any later flush would claim records that were never stored.
+   * Drops the held effects of a node that stops while its store refuses writes. `#isFlushActive` stays true to prevent
+   * any later flush, whose metadata would list records that were never stored.
    */
   #abandonUnflushedGroups(): void {
     for (const group of this.#listUnflushedGroups()) {
@@ -604,21 +604,21 @@ const RECORD_OVERHEAD_BYTES = 512;
 export class FlushGroup {
   readonly #recordsToPut = new Map<number, SignedRecord>();
   readonly #serialsToRemove = new Set<number>();
-  /** The serials in `#recordsToPut` that already exist in the store, with damaged bytes. */
+  /** The serials in `#recordsToPut` whose records replace a damaged copy in the store. */
   readonly #repairedSerials = new Set<number>();
   /**
-   * The records that were added and removed again within this group. They are never stored, but still count as
-   * unflushed, because their signatures are not durable either.
+   * The records that were added and removed again within this group. They are never stored, but count as unflushed
+   * until the group is on disk.
    */
   readonly #supersededRecordIds: RecordId[] = [];
   /**
-   * The records that each changed key had before this group. Only watchers and readers need this map, so it is filled
-   * on demand from `#unindexedSteps`.
+   * The records that each changed key had before this group. The map is not always needed, so it is filled on demand
+   * from `#unindexedSteps`.
    */
   readonly #previousRecordsByKey = new Map<string, readonly FormerRecord[]>();
   /** For each step of the core that is not in `#previousRecordsByKey` yet, the changed keys and their old records. */
   readonly #unindexedSteps: PersistEffect['before'][] = [];
-  /** The entries for the log of the commits that this node has signed. */
+  /** The new entries for the node's commit log. A commit is a set of records that this node has signed together. */
   readonly #commitLogEntries: LogEntry[] = [];
   /** The node's last sequence number and its hybrid logical clock after the latest step. */
   #meta: Omit<StoreMeta, 'metadata'> = { sequence: 0, wallMs: 0, counter: 0 };

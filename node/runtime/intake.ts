@@ -90,6 +90,7 @@ export class Intake {
         return;
       case 'request-failed': {
         const { peer, exchange, reason, sizeFailure = null } = event;
+        // `doubt` tells the core that the size of a message may have caused the failure.
         driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason, doubt: sizeFailure });
         return;
       }
@@ -116,14 +117,14 @@ export class Intake {
     const { driver, scheduler } = this.#dependencies;
     const dispatchToCore = (): void => driver.dispatch({ ...event, lung });
     if (lung === 'http') {
-      // Signs of life over HTTP bypass the scheduler. Limiting them would save little, because the HTTP request has
-      // already cost more than the core's step will.
+      // Signs of life over HTTP bypass the scheduler. Most of their cost is the HTTP request, which has already been
+      // paid.
       dispatchToCore();
       return;
     }
 
-    // Under load, the scheduler may drop the heartbeat. That is harmless, because the scheduler drops it only after it
-    // has just accepted another urgent message from the same peer, which is a sign of life too.
+    // Under load, the scheduler may drop the heartbeat. It does so only if it has just accepted another message from
+    // this peer, and that message is a sign of life too.
     scheduler.tryRunImmediately(event.peer, dispatchToCore);
   }
 
@@ -196,7 +197,7 @@ export class Intake {
     const areAllRecordsValid = mergedRecords.length + remainingRecords.length === batch.records.length;
     const isAcknowledgementRequested = batch.awaited !== null;
     if (areAllRecordsValid && isAcknowledgementRequested) {
-      // An acknowledgement covers the whole batch, so the core gets all records, including the merged ones.
+      // An acknowledgement covers the whole batch, so the records that are already merged are passed to the core again.
       const records = [...mergedRecords, ...remainingRecords];
       driver.dispatch({ type: 'gossip', peer, records, awaited: batch.awaited });
       return;
@@ -246,8 +247,8 @@ export class Intake {
       driver.dispatch({ type: 'request-arriving', peer, lung, records });
     });
 
-    // One invalid record refuses the whole request. The response refers to records by their position, so it would
-    // otherwise claim that the node has accepted the invalid record.
+    // The whole request is refused if one record is invalid. The response refers to records by their position, so
+    // leaving one out would make the response wrong.
     const validRecords = [...mergedRecords, ...(remainingRecords ?? [])];
     if (remainingRecords === null || validRecords.length < offeredRecords.length) {
       respond(null);

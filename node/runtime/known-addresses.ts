@@ -1,10 +1,10 @@
 /**
- * Remembers the last addresses of each cluster member in a file, and gives them to a lung (one of the node's two
- * transports, libp2p or HTTP) that does not reach the member. app/peer-discovery.ts sets this up.
+ * Remembers the last addresses of each cluster member in a file. When a lung cannot reach a member, it is given those
+ * addresses again. A lung is one of the node's two transports, libp2p or HTTP.
  *
- * The lungs forget an address after ten minutes without a response, and at every restart. The configured addresses may
- * belong to nodes that have left the cluster. Without the remembered addresses, the remaining members would then never
- * find each other again.
+ * The lungs forget an address after ten minutes without a response, and at every restart. They then have only the
+ * addresses from the node's configuration, and the nodes at those addresses may have left the cluster. Without the
+ * saved addresses, the remaining members would never find each other again.
  *
  * Addresses are only hints, because the node at an address must still prove that it is a member. Losing the file
  * therefore loses no data.
@@ -19,7 +19,7 @@ import type { LungName } from '../protocol/events.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import { repeat } from '../system/timers.ts';
 
-/** The operations that this file needs from one lung. */
+/** The operations that this module needs from one lung. */
 export interface LungAddressSource {
   /**
    * Lists the addresses at which the member has responded, or which the member itself has announced, best first.
@@ -40,7 +40,7 @@ export interface KnownAddressesDependencies {
   readonly listQuorumMembers: () => readonly NodeId[];
 }
 
-/** If a node is killed within this time after it first reached a member, that member's addresses may not be stored. */
+/** How often the addresses are collected from the lungs, and saved if they have changed. */
 const UPDATE_INTERVAL_MS = 1_000;
 /** The maximum number of addresses for each member and lung. A machine may listen on several networks. */
 const MAX_ADDRESSES = 3;

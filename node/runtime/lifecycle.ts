@@ -17,9 +17,9 @@ import type { Intake } from './intake.ts';
 
 /** The longest wait until the other members acknowledge that this node stops. They usually take a few ms. */
 const STOP_ANNOUNCEMENT_TIMEOUT_MS = 1_000;
-/** The longest wait for the acknowledgements of unfinished writes. This wait runs in parallel with the wait above. */
+/** The longest wait for the acknowledgements of unfinished writes. It runs in parallel with the stop announcement. */
 const PENDING_WRITES_TIMEOUT_MS = STOP_ANNOUNCEMENT_TIMEOUT_MS;
-/** The minimum time for the last flush, even if the earlier waits have used up the stop's time limit (`drainMs`). */
+/** The last flush to disk gets at least this long, even if the stop has already used up its time limit. */
 const MIN_FINAL_FLUSH_MS = 500;
 
 /** The node's HTTP server, which is already listening when the lifecycle starts. */
@@ -134,7 +134,7 @@ export class Lifecycle {
   }
 
   #startCore(): void {
-    // These fields are the `StartConditions`. For example, `loss` describes the records that the store has lost.
+    // The core receives the `StartConditions`, which describe what the node found in its state directory.
     const { driver, loss, isJoining = false, recovery = null, savedCertificates = [] } = this.#dependencies;
     driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates });
   }

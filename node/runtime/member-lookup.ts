@@ -44,7 +44,7 @@ export interface MemberLookupOptions {
   readonly initialDelayMs: number;
   /** The maximum number of addresses that are accepted from one response. Default 16. */
   readonly maxAddressesPerResponse: number;
-  /** The maximum number of addresses that are accepted in a minute. Default 64. Each costs at most three dials. */
+  /** The maximum number of addresses that are accepted in a minute. Default 64. */
   readonly maxAddressesPerMinute: number;
 }
 

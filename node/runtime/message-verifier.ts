@@ -50,11 +50,11 @@ export interface MessageVerifierOptions {
    */
   readonly unsolicitedRecordsPerPart: number;
   /**
-   * Unsolicited records are refused while more bytes than this wait for the next flush. The node fetches them later,
-   * when it compares its state with a peer. Requested records need no limit, because this node requests more only after
-   * the earlier records are on disk.
+   * Unsolicited records are refused while the bytes that wait for the next flush exceed this limit. The node fetches
+   * those records later. Requested records need no limit, because this node requests more only after the earlier
+   * records are on disk.
    *
-   * The default of 16 MiB is a guess. Flushing a backlog takes four times its size in memory.
+   * The default of 16 MiB is an estimate. Flushing a backlog takes four times its size in memory.
    */
   readonly maxBacklogBytes: number;
 }
@@ -186,7 +186,7 @@ export class MessageVerifier {
   #findLocalCopies(records: readonly SignedRecord[]): readonly (VerifiedRecord | null)[] {
     let lastSignatureToVerify: SignedRecord['signedStatement'];
     return records.map((record) => {
-      // If the record's signature has to be verified anyway for an earlier record, the lookup would save nothing.
+      // An earlier record with the same signature already goes to the verifier, so a lookup would save nothing.
       const isVerifiedAnyway =
         record.signedStatement !== undefined && record.signedStatement === lastSignatureToVerify;
       if (isVerifiedAnyway) return null;

@@ -8,7 +8,7 @@ import type { KeyPage, ReadEntry } from '../ports.ts';
 /** One page of entries. */
 export interface EntryPage {
   readonly entries: readonly ReadEntry[];
-  /** The keys of this page whose values the store cannot read. Present only if there are any, and with `isLenient`. */
+  /** The keys whose values are damaged. The field is omitted if there are none. See `PageLimits.isLenient`. */
   readonly unreadable?: readonly string[];
   /** The last key of the page if more keys follow, and otherwise null. */
   readonly next: string | null;
@@ -42,7 +42,7 @@ export function collectEntryPage(
   let totalBytes = 0;
   let lastKey: string | null = null;
   for (const key of keys) {
-    // The entry stays null if the value is damaged.
+    // Keys without a value are skipped. After the `try`, a null entry therefore means that the value is damaged.
     let entry: ReadEntry | null = null;
     try {
       entry = readEntry(key);

@@ -43,7 +43,7 @@ export class RangeReader {
     const readEntry = (key: string) => toReadEntry(createKeySnapshot(key, state.getLiveRecords(key)));
     const page = collectEntryPage(this.#iterateKeysInMemory(range), limits, readEntry);
 
-    // `waitForFlush` yields false if the store refuses writes, so that the page from memory may not be on disk.
+    // `waitForFlush` returns false if the store refuses writes. The page from memory may then not be on disk.
     const isDurable = await driver.waitForFlush();
     return isDurable ? page : this.listDurableEntries(range, limits);
   }
@@ -68,9 +68,8 @@ export class RangeReader {
   }
 
   /**
-   * Works like `listDurableEntries`, but may be called during a flush. The store drops a replaced large value a moment
-   * before it reports the end of the flush. In that moment, neither the old value nor the new value can be shown, and
-   * the old value looks damaged.
+   * Works like `listDurableEntries`, but may be called during a flush. Just before a flush ends, the store drops the
+   * large values that were replaced. For a moment, such a value looks damaged.
    *
    * @returns null if the page cannot be read now. The caller should try again when `onRetry` is called.
    */
@@ -94,8 +93,8 @@ export class RangeReader {
   }
 
   #iterateKeysInMemory(range: ListingRange): Iterable<string> {
-    // Skipping deleted keys is left to the core, where it is cheap. That matters because a mass delete, or a client
-    // that uses keys as a queue, leaves long runs of deleted keys, and one page may have to pass them all.
+    // The core skips deleted keys, because it can do so cheaply. After a mass delete, one page may have to skip very
+    // many of them.
     const scanOptions = { ...range, skipsDeleted: true };
     return this.#dependencies.core.state.iterateKeys(range, scanOptions);
   }

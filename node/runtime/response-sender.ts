@@ -26,9 +26,9 @@ import { startCallbackTask, type TaskCost, type FairScheduler, type Task } from 
 /** The number of records that are looked up without a pause, which takes 5 to 15 ms. */
 const RECORDS_PER_SLICE = 1_000;
 /**
- * The scheduler multiplies the processor time of a response by this weight. It therefore pauses the work sooner, and
- * clients' requests can run in between. With a weight of 1, clients waited up to 200 ms while a node was sending its
- * whole state. A higher weight slows down such transfers from a busy node.
+ * The scheduler counts the processor time of a response this many times over, so it lets clients' requests run sooner.
+ * With a weight of 1, clients waited up to 200 ms while a node was sending its whole state. A higher weight slows down
+ * such transfers.
  */
 const RESPONSE_WEIGHT = 5;
 /** A member's requests are refused while it has more unread bytes than this, which is nine of the largest pages. */
@@ -108,6 +108,7 @@ export class ResponseSender {
     }
 
     this.#dependencies.scheduler.submit(request.peer, {
+      // This is the scheduler's queue for the requests of members.
       queue: 'questions',
       bytes: estimateRecordListBytes(getMessageRecords(reply)),
       maxWaitMs: Infinity,
@@ -223,10 +224,10 @@ export class ResponseSender {
  * Returns the page with the records of the next slice appended.
  *
  * Each slice has a version vector, which summarises the records that this node has seen. The page keeps the vector of
- * its first slice, because a later vector could include changes that the earlier slices have missed. The exception is a
- * slice with an empty vector, by which the core withholds its vector. The page then has an empty vector too.
+ * its first slice, because a later vector could include changes that the earlier slices have missed.
  */
 function appendSlice(page: RecordPage, slice: RecordPage): RecordPage {
+  // An empty vector means that the core is withholding its vector. That applies to the whole page.
   const vector = slice.vector.rangeCount === 0 ? slice.vector : page.vector;
   return { ...slice, vector, records: [...page.records, ...slice.records] };
 }

@@ -90,8 +90,8 @@ export class RestartingLung<L extends Lung> implements Lung {
   /**
    * Passes an address to the current lung, and remembers it for later lungs.
    *
-   * @param isSecondHand Whether one member has reported the address for another member. Such an address is only a
-   *   short-lived hint, and is not remembered.
+   * @param isSecondHand True if the address belongs to a member other than the one that reported it. Such an address is
+   *   only a short-lived hint, and is not remembered.
    * @param source The member that reported the address, if any.
    */
   addAddress(address: string, isSecondHand = false, source?: NodeId): void {

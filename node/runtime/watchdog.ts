@@ -54,8 +54,8 @@ export class Watchdog {
     this.#cancelCheck = null;
     if (this.#remainingMs === null) return;
 
-    // The timer is shared, so a task's first check may come right after the task began. Testing before subtracting
-    // gives the task one extra interval, so it never times out early.
+    // The timer is shared, so a task's first check may come right after the task began, and still subtract a whole
+    // interval. To make up for that, the timeout fires one check after the remaining time has reached zero.
     if (this.#remainingMs <= 0) {
       this.#onTimeout();
       return;

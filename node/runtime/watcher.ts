@@ -32,7 +32,10 @@ export interface WatcherDependencies {
 const MAX_ENTRIES_PER_SNAPSHOT_PAGE = 1_000;
 const SCOPE_HASH_LENGTH = 16;
 
-/** Matches a cursor: `w1.<scope hash>.<position>`, followed during a snapshot by `.<last key in base64url>`. */
+/**
+ * Matches a cursor: `w1.<scope hash>.<position>`, where `w1` is a fixed prefix. During a snapshot, `.<last key in
+ * base64url>` follows.
+ */
 const CURSOR_PATTERN = /^w1\.([\w-]{16})\.(\d{1,15})(?:\.([\w-]*))?$/;
 
 /** The parts of a cursor. The fields of the same names in `Watcher` describe them. */

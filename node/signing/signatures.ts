@@ -1,7 +1,7 @@
 /**
- * Saves verifying-threads.ts from verifying the same signature twice. An author signs several records together, as one
- * commit, so all records of a commit share one signature. This file finds the distinct signatures in a list of records.
- * It also caches recently verified signatures, because the records of a commit may arrive in several messages.
+ * Avoids verifying the same signature twice. An author signs several records together, as one commit, so all records of
+ * a commit share one signature. This file finds the distinct signatures in a list of records. It also caches recently
+ * verified signatures, because the records of a commit may arrive in several messages.
  */
 import { viewAsBuffer } from '../protocol/state/stored-form.ts';
 import { getSignedStatement, type SignedStatement, type SignedRecord } from '../protocol/state/record.ts';
@@ -45,7 +45,7 @@ export function findDistinctSignatures(records: readonly SignedRecord[]): Distin
   let currentIndex = -1;
   for (const record of records) {
     const signedMessage = getSignedStatement(record);
-    // Records of one commit that arrived together share the same object, which saves the lookup.
+    // Adjacent records of one commit often share one `signedMessage` object. The lookup is then skipped.
     if (signedMessage !== previousMessage) currentIndex = findOrAddIndex(signedMessage);
     previousMessage = signedMessage;
     indexes.push(currentIndex);

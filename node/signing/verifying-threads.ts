@@ -1,12 +1,10 @@
 /**
  * Verifies the signatures on the records that other cluster members send, and uses worker threads when there are many.
- * One signature takes 60 µs, and a response to a node that is catching up may hold thousands of separately signed
- * records. Sending a signature to a worker costs only 2 µs. One signature covers a commit, which is a group of records
- * that their author has signed together.
+ * Verifying one signature takes 60 µs, but sending it to a worker takes only 2 µs. This matters when a node is catching
+ * up, and receives thousands of signatures in one response.
  *
- * A small batch is verified in the main thread, which is faster. So is every batch while no worker is ready. The
- * workers start only when there is more work than their start costs. The results do not depend on the thread, because
- * all threads call the same function of the same library.
+ * The workers start only under high load. The main thread verifies small batches itself, and all batches while no
+ * worker is ready. All threads call the same function, so they give the same results.
  *
  * This is the main file of node/signing, and runtime/message-verifier.ts is its user. Read these files next:
  *
@@ -31,14 +29,14 @@ export interface VerifyingThreadsOptions {
   /** The number of workers, at least 1. More workers help only if processors are idle. */
   readonly threadCount: number;
   /**
-   * A batch with fewer signatures is verified in the main thread. Default 16, which takes a millisecond, as does the
-   * round trip to a worker on a busy machine.
+   * A batch with fewer signatures is verified in the main thread. The default is 16. Verifying that many takes one
+   * millisecond, which is as long as a round trip to a worker on a busy machine.
    */
   readonly minSignaturesForWorker: number;
   /**
-   * The workers start when batches that are large enough for a worker have brought this many signatures within one
-   * second. The default of 1024 is 60 ms of work, which is less than the start of a worker costs. Catching up after a
-   * short network partition brings only a few hundred signatures, and so starts no workers.
+   * The workers start when this many signatures arrive within one second. Batches below `minSignaturesForWorker` do not
+   * count. The default is 1024, which is 60 ms of work. Starting a worker would not pay off for less, such as the few
+   * hundred signatures that follow a short network partition.
    */
   readonly signaturesPerSecondToStart: number;
 }
@@ -95,9 +93,9 @@ export class VerifyingThreads implements Verifier {
     records: readonly SignedRecord[],
     onResults: (results: readonly VerificationResult[]) => void,
   ): void {
-    // Records of the same commit share a signature, which is verified only once.
+    // A commit is a group of records that share one signature. Each signature is verified only once.
     const { signedMessages, signatureIndexByRecord } = findDistinctSignatures(records);
-    // Cached signatures are valid. The other elements of this array are filled in after the verification.
+    // The cache holds only valid signatures. For now, false means "not cached". The callback below corrects that.
     const isSignatureValid = signedMessages.map((signedMessage) => this.#verifiedCommits.has(signedMessage));
     const uncachedMessages = signedMessages.filter(
       (_signedMessage, index) => isSignatureValid[index] === false,

@@ -12,9 +12,8 @@ import { crc32 } from 'node:zlib';
 
 export const CHECKSUM_BYTES = 4;
 /**
- * If the stored checksum differs from the computed checksum in at most this many bits, the stored checksum is assumed
- * to be the damaged part. Damage to the content changes the computed checksum at random. The chance that it changes so
- * few bits is about 1 in 100,000.
+ * A stored checksum that is wrong in at most this many bits is assumed to be damaged itself. Damaged content would
+ * change about half of the 32 bits. It changes 4 bits or fewer only once in 100,000 cases.
  */
 const MAX_FLIPPED_BITS = 4;
 

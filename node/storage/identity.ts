@@ -31,7 +31,8 @@ export interface IdentityOptions {
  * Returns the identity whose key is in the directory, and creates the key if there is none.
  *
  * @throws IdentityError if the key is lost or malformed, or cannot be read or created
- * @throws StorageLockedError or StorageFailedError if the directory had to be locked, and could not be
+ * @throws StorageLockedError or StorageFailedError if locking the directory fails. The lock is needed only to create
+ *   the key on a file system without hard links.
  */
 export async function loadOrCreateIdentity(
   dir: string,

@@ -3,7 +3,7 @@
  * keys. The other files of this folder use it to access the database.
  *
  * Each record is stored under its serial number, which is 0 or greater. The entries that describe the store itself have
- * negative keys. They sort before all records, so the last page of the B-tree is only ever appended to.
+ * negative keys. They sort before all records, so a new record is always appended at the end of the B-tree.
  */
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -46,7 +46,10 @@ const ZERO_COPY_ENCODER = {
 };
 
 /**
- * Opens the database in `dir`, and creates it if necessary. lmdb-storage.ts explains the last two options.
+ * Opens the database in `dir`, and creates it if necessary.
+ *
+ * With `overlappingSync: false`, a transaction resolves only when it is on disk. Without `eventTurnBatching: false`, a
+ * failed transaction would crash the process. lmdb-storage.ts has the details.
  *
  * @throws StorageFailedError if the database cannot be opened
  */

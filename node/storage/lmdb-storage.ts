@@ -61,9 +61,10 @@ const STORE_FORMAT = 'aethel-store/10';
 const MAX_FORMAT_CHARS_IN_ERROR = 80;
 
 /**
- * The header of a new store that replaces a lost store. A header's *control total* is the number of records that the
- * store should hold, and the sum of their checksums. The special total in this header makes every load report the loss.
- * The sequence number and the clock in `meta` are only placeholders.
+ * The header of a new store that replaces a lost store.
+ *
+ * Every header has a *control total*: the number of records that the store should hold, and the sum of their checksums.
+ * `LOST_CONTROL_TOTAL` matches no real store, so every load reports the loss. The values in `meta` are placeholders.
  */
 const HEADER_AFTER_LOSS = encodeStoredHeader({
   meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null },
@@ -137,8 +138,8 @@ export class LmdbStorage implements Storage, BatchWriter {
     const absoluteDir = resolvePath(dir);
     const { maySetAside = false, isStoreExpected = false, logger = null } = options;
 
-    // Locking would create a missing directory. If the store was expected there, `checkStore` throws, so it runs first.
-    // A refused start then leaves no new directory in place of the lost one.
+    // If an expected store is missing, `checkStore` throws. That must happen before locking, because locking would
+    // create an empty directory in place of the lost one.
     if (!maySetAside && !existsSync(absoluteDir))
       await checkStore(absoluteDir, { maySetAside, isStoreExpected });
 
@@ -225,8 +226,8 @@ export class LmdbStorage implements Storage, BatchWriter {
   *#readRecords(
     onDamage: (fault: StoreFault) => void,
   ): Iterable<{ readonly serial: number; readonly bytes: Uint8Array }> {
-    // The control total and the records come from the same snapshot of the database, because the range below starts in
-    // the same turn of the event loop and keeps its snapshot to the end.
+    // The header and the records come from the same snapshot of the database, because both reads start in the same turn
+    // of the event loop.
     const expectedTotal = readHeader(this.#db)?.total ?? EMPTY_CONTROL_TOTAL;
     const intactTotal = new RunningTotal();
     const damagedSerials: number[] = [];

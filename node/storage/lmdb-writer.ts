@@ -61,8 +61,8 @@ export class LmdbWriter {
   /** The greatest serial in use, or -1 if there is none. */
   #maxSerial = -1;
   /**
-   * An upper bound for the file offset at which the pages in use end. Querying LMDB for the exact offset costs as much
-   * as writing ten records, so the bound is used for as long as it suffices. Infinity forces a query.
+   * An upper bound for the number of bytes that LMDB uses in the data file. It saves querying LMDB for the exact
+   * number, which costs as much as writing ten records. Infinity forces a query.
    */
   #usedBytesUpperBound = Infinity;
   /** LMDB's page size. The initial value is a guess, which the first query replaces. */
@@ -77,8 +77,8 @@ export class LmdbWriter {
   /**
    * Writes the batch atomically, and resolves when it is durable. Calls must not overlap.
    *
-   * @param loadSummary if given, the transaction also removes the damaged records that this load has found
-   * @throws errors of LMDB and of the operating system, which `diagnoseTransactionError` can convert
+   * @param loadSummary if given, the transaction also removes the damaged records that the summary lists
+   * @throws errors of LMDB and of the operating system
    */
   async write(batch: StoreBatch, loadSummary?: LoadSummary): Promise<void> {
     const previousHeader = this.#prepareForWrite();

@@ -1,8 +1,8 @@
 /**
  * Keeps a copy of the cluster's member list outside the store, so that the node still knows which members were revoked
  * if the store is lost (see ADR 90). The file `members.json` in the state directory holds the signed certificates that
- * admit and revoke members, and the ids of the members that this node knew. app/node-state.ts reads the file at the
- * start, and app/node-assembly.ts saves it together with each flush of the store.
+ * admit and revoke members, and the ids of the members that this node knew. The node reads the file when it starts, and
+ * saves it with each flush of the store.
  *
  * The file also records when the node's key file, `identity.key`, was created on this disk. If that time has changed,
  * the directory was restored from a copy, and both the store and this file may be out of date.
@@ -148,7 +148,8 @@ function readIdentityCreationTime(stateDir: string): string {
 
 /**
  * Returns whether the file system keeps creation times. If it does not, Node.js reports the creation time as 0 or as
- * the time of the last change. The state directory serves as the sample, because it has changed since it was created.
+ * the time of the last change. The state directory has changed since its creation, so its two times differ if they are
+ * real.
  */
 function hasCreationTimes(stateDir: string): boolean {
   const { birthtimeNs, ctimeNs } = statSync(stateDir, { bigint: true });

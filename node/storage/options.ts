@@ -34,9 +34,9 @@ export const STORAGE_OPTIONS = {
   stateCheckIntervalMs: 500,
 
   /**
-   * Replicas that share a volume each take one slot (a state directory) of it, see slots.ts. A free slot may hold the
-   * state of another replica, which may be just about to start. A starting replica waits this long before it takes such
-   * a slot. Default 3 s, because replicas that start together take their slots within a second or two of each other.
+   * Replicas that share a volume each take one state directory on it, called a slot (slots.ts). A starting replica
+   * waits this long before it takes a free slot that holds another replica's state, because that replica may be about
+   * to start. Default 3 s, because replicas that start together take their slots within a second or two of each other.
    */
   slotGracePeriodMs: 3_000,
   /** The pause between two checks of the slots while a replica waits. Default 50 ms. */

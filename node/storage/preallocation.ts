@@ -18,8 +18,8 @@ import { ENTRIES_PER_LOG_PAGE } from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /**
- * The zeros for one step of growth. The buffer is never modified, so it takes no physical memory. Allocating a new
- * buffer for each use would trigger full garbage collections.
+ * The zeros for one step of growth. The buffer is only read, so the operating system gives it no physical memory.
+ * Allocating a new buffer for each use would trigger full garbage collections.
  */
 const ZEROS = Buffer.alloc(STORAGE_OPTIONS.preallocationStepBytes);
 
@@ -29,9 +29,9 @@ const ZEROS = Buffer.alloc(STORAGE_OPTIONS.preallocationStepBytes);
  */
 const ENTRY_OVERHEAD_BYTES = 48;
 /**
- * The commit log (stored-log.ts) is divided into log pages, and each log page is one value in the database. Writing a
- * log page may change this many database pages: two overflow pages that hold its bytes, a leaf page and its neighbour,
- * and three branch pages.
+ * The commit log (stored-log.ts) groups its entries into "log pages". A log page is one value in the database, and is
+ * not a database page. Writing it may change seven database pages: two overflow pages for its bytes, two leaf pages and
+ * three branch pages.
  */
 const DATABASE_PAGES_PER_LOG_PAGE = 7;
 /** The maximum depth of LMDB's B-tree. A deeper tree would not fit on any disk. */
@@ -142,7 +142,7 @@ export function estimateMaxTransactionBytes(
   // The header needs pages for its bytes, and may copy a leaf page and its neighbour.
   const headerPages = Math.ceil((headerBytes + ENTRY_OVERHEAD_BYTES) / pageBytes) + 2;
 
-  // New log entries also change the log page that is partly filled already.
+  // The extra 1 is the last existing log page, which the new entries fill up first.
   const changedLogPages = logEntryCount === 0 ? 0 : Math.ceil(logEntryCount / ENTRIES_PER_LOG_PAGE) + 1;
   const pagesForLog = changedLogPages * DATABASE_PAGES_PER_LOG_PAGE;
 

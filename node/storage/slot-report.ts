@@ -1,6 +1,6 @@
 /**
- * Logs which slot a starting replica has taken, and warns if the slot is unexpectedly empty. A slot is one replica's
- * state directory on a volume that all replicas share (see slots.ts). app/node-state.ts is the caller.
+ * Logs which slot a starting node has taken, and warns if the slot is unexpectedly empty. A slot is one node's state
+ * directory on a volume that all nodes share (see slots.ts).
  *
  * An unexpectedly empty slot means lost data, because the wrong volume is mounted or the slot was deleted. Without the
  * warning, the node would look healthy.

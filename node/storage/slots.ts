@@ -1,10 +1,10 @@
 /**
  * Assigns a state directory to each replica of a service whose replicas share one volume. The volume holds the
- * directories `slot-0`, `slot-1` and so on, and each starting replica locks a free slot (see app/node-state.ts). A
- * node's identity and data thus outlive its container, because the next replica finds them in the slot.
+ * directories `slot-0`, `slot-1` and so on, and each starting replica locks a free slot. A node's identity and data
+ * thus outlive its container, because the next replica finds them in the slot.
  *
- * A replica of Docker Compose has a number, and the slot with that number is its own slot. Other replicas have no
- * number. A replica takes the first of these choices that is free:
+ * Docker Compose numbers its replicas, and the slot with a replica's number is its own slot. Other replicas, such as
+ * those of Docker Swarm, have no number. A replica takes the first of these choices that is free:
  *
  * - Its own slot, if that slot holds state.
  * - Another slot that holds state. A replica with a number takes the lowest such slot, and a replica without a number
@@ -12,10 +12,8 @@
  * - Its own slot, although that slot is empty.
  * - The lowest slot.
  *
- * The number matters after scaling down. After `--scale node=1`, the first replica continues alone. Without a number,
- * its next start could take the slot of a replica that was removed earlier, and everything written since then would be
- * missing. Tasks of Docker Swarm have no number that stays on one machine, so the time of the last write protects them
- * from the same mistake.
+ * These preferences matter after scaling down. Suppose that one replica continues alone, and later restarts. If it took
+ * the stale slot of a removed replica, all newer writes would be missing.
  */
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -61,9 +59,9 @@ const MAX_SLOTS = 4096;
 /** Matches the name of a slot's directory. The number has up to four digits and no leading zeros. */
 const SLOT_NAME_PATTERN = /^slot-(0|[1-9]\d{0,3})$/;
 /**
- * A replica locks slot n by locking byte n of a shared lock file. While it chooses a slot, it also locks this byte,
- * which lies far beyond the bytes of the slots. Only one replica therefore chooses at a time. That is needed because a
- * replica tests slots by locking them briefly, which could keep another replica from taking a free slot.
+ * A replica locks slot n by locking byte n of a shared lock file. This further byte, far beyond those of the slots,
+ * lets only one replica choose a slot at a time. Choosing locks several slots briefly, so another replica could
+ * otherwise mistake a free slot for a taken one.
  */
 const SELECTION_LOCK = 1 << 20;
 

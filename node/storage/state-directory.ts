@@ -10,9 +10,8 @@
  * - `recovering` exists from a loss or a restore until the node counts for quorums again (see ADR 90).
  * - `joining` exists from a node's first start until it has fetched the other members' records once, and those records
  *   are on disk.
- * - `store.incarnation` holds a random id, which is replaced whenever the store loses records or is restored. The file
- *   stays after the loss is resolved, because other members cannot supply a record that only this node had (see ADR
- *   94).
+ * - `store.incarnation` holds a random id, which changes whenever the store loses records or is restored. It stays
+ *   after the loss is resolved, because a record that only this node had is gone for good (see ADR 94).
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -40,11 +39,12 @@ import { NodeIdListSchema, type SavedMembers } from './member-file.ts';
 /** The subdirectory of the state directory that holds the database. */
 export const STORE_DIR = 'store';
 /**
- * The directory in which the restore of a backup builds its store. When a restore checks for existing state, it ignores
- * every name that begins with this text, so that the remains of an interrupted restore do not count.
+ * The subdirectory in which a restore builds the new store. The backup commands also use this name as the prefix of
+ * their temporary directories. When a restore checks whether the state directory already has state, it therefore
+ * ignores all entries whose names have this prefix.
  */
 export const RESTORE_DRAFT_DIR = 'restoring';
-/** If several replicas share a volume, a backup is restored into this slot (a replica's state directory). */
+/** Several nodes may share a volume, each with a state directory called a slot. A backup is restored into this one. */
 export const RESTORED_SLOT = 'slot-0';
 export const INCARNATION_FILE = 'store.incarnation';
 const LOSS_FILE = 'store.lost';
@@ -112,7 +112,7 @@ export function writeStoreMarker(stateDir: string, isFirstStart = false): void {
   if (!hasMarker) writeFileAtomically(stateDir, STORE_MARKER_FILE, STORE_MARKER_TEXT);
 }
 
-/** Removes the file `joining`. Errors are ignored, because a file that stays is removed after the next start. */
+/** Removes the file `joining`. Errors are ignored, because the next start tries again. */
 export async function markJoined(stateDir: string): Promise<void> {
   await rm(join(stateDir, JOINING_FILE), { force: true }).catch(() => undefined);
 }
@@ -206,9 +206,10 @@ export function isRollbackReported(stateDir: string): boolean {
 }
 
 /**
- * Writes the file `recovering` because the node has lost records. The file is durable when the function returns. If a
- * recovery is already under way, its list of former members is kept, because the node has not been part of any quorum
- * since then.
+ * Writes the file `recovering` because the node has lost records. The file is durable when the function returns.
+ *
+ * The file lists the former members, with which the node may have formed quorums before the loss. If a recovery is
+ * already under way, its list is kept. A recovering node takes part in no quorum, so that list is still complete.
  *
  * @param savedMembers the copy of the member list from member-file.ts, or null if there is none
  */

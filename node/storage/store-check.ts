@@ -29,7 +29,7 @@ const WINDOWS_CRASH_CODES = new Map<unknown, string>([
   [0xc000_0094, 'division by zero'],
   [0xc000_00fd, 'stack overflow'],
   [0xc000_0374, 'heap corruption'],
-  // The C runtime aborts with either of the next two codes, and Node aborts with the last code.
+  // The C runtime aborts with 0xc000_0409 or 3, and Node.js aborts with 134.
   [0xc000_0409, 'abort'],
   [3, 'abort'],
   [134, 'abort'],
@@ -45,13 +45,15 @@ const MAX_CHILD_MESSAGE_CHARS = 200;
  * 1. It opens the database, and prints `opened`. A crash before that is no evidence of damage, because LMDB can also
  *    crash when it lacks a permission or disk space.
  *
- * 2. It reads every entry, and compares the number of entries with LMDB's own count.
+ * 2. It reads every entry, and compares the number of entries with LMDB's own count. All valid keys are integers.
  *
- * 3. It verifies the store's header. The header's first four bytes are a CRC-32 of its key and of its other bytes.
+ * 3. It verifies the store's header, which is the entry at `HEADER_KEY`. The first four bytes of that entry are a
+ *    CRC-32 of its key and its remaining bytes.
  *
  * 4. It prints ` whole`, which means that all checks have passed.
  *
- * An error with a positive code comes from the operating system, and is no evidence of damage. Any other error is.
+ * An error with a positive code comes from the operating system, and makes the script exit with 1. Any other error
+ * counts as damage.
  */
 const CHECK_SCRIPT = `
   const [, lmdb, path] = process.argv;
@@ -106,8 +108,8 @@ export interface StoreCheckOptions {
 }
 
 /**
- * Checks the database file in `dir`, and sets it aside if it is damaged. The caller must hold the directory's lock,
- * unless the directory is missing and `maySetAside` is false.
+ * Checks the database file in `dir`, and sets it aside if it is damaged. The caller must hold the directory's lock. No
+ * lock is needed if the directory does not exist and `maySetAside` is false.
  *
  * @returns messages that describe the damage and what was done about it. The list is empty if the store is intact or
  *   new.
@@ -127,6 +129,7 @@ export async function checkStore(dir: string, options: StoreCheckOptions): Promi
   }
 
   if (damage === null) return [];
+  // `serial` would identify one damaged record. It is null because the damage concerns the whole file.
   if (!options.maySetAside) throw new StorageCorruptError({ serial: null, detail: `${file}: ${damage}` });
   if (!hasContent) return [damage];
 
@@ -150,9 +153,11 @@ export function listSetAsideFiles(dir: string): readonly string[] {
  * Returns a description of any damage to the two meta pages, or null if they are consistent.
  *
  * LMDB uses the meta page with the greater transaction id. After a flipped bit in that id, LMDB could silently use the
- * older page, and lose an acknowledged write. Transactions with an even id write the first page, and those with an odd
- * id write the second page. So the first id must be even, and the two ids must be consecutive. Only a flip that lowers
- * the newer id by exactly two goes unnoticed.
+ * older page, and lose an acknowledged write.
+ *
+ * Transactions write the two pages in turn: even ids go to the first page, and odd ids to the second. So the first id
+ * must be even, and the two ids must be consecutive. This check misses only a flip that leaves them consecutive, such
+ * as from (10, 11) to (10, 9).
  */
 function checkMetaPages(file: string): string | null {
   const firstPage = readMetaPage(file, 0);

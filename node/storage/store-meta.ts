@@ -1,11 +1,11 @@
 /**
- * Encodes and decodes the store's header, the entry that lmdb-writer.ts rewrites with every batch of records. The
- * header holds the node's own bookkeeping (`StoreMeta`), and the control total, which is the count and checksum of all
- * records (see control-total.ts).
+ * Encodes and decodes the store's header, a database entry that is rewritten with every batch of records.
  *
  *     header = length of the JSON text (uint32, big-endian), JSON text, metadata
  *
- * The metadata is a block of bytes from the protocol core, which the store does not interpret.
+ * The JSON text holds the node's counters, and the *control total*, which is the count and checksum of all records. The
+ * *metadata* is a block of bytes that the store keeps for the protocol without interpreting it. In memory, the counters
+ * and the metadata together form a `StoreMeta`.
  */
 import type { BatchMeta, StoreMeta } from '../ports.ts';
 import type { ControlTotal } from './control-total.ts';
@@ -29,15 +29,15 @@ interface HeaderJson {
   readonly records: number;
   readonly sum: number;
   /**
-   * Whether the header has metadata. This distinguishes missing metadata from metadata with a length of zero. The field
-   * is stored on disk, so it keeps an older name.
+   * Whether the header has metadata, which may have a length of zero. "Knowledge" is an older name for the metadata,
+   * and remains because the field is stored on disk.
    */
   readonly hasKnowledge: boolean;
 }
 
 /**
- * Returns the `StoreMeta` that a store has after a batch. The batch's metadata replaces the stored metadata, unless
- * `batchMeta.appendOffset` is set. The batch's metadata is then an addendum, which is appended to the stored metadata.
+ * Returns the `StoreMeta` that a store has after a batch. Normally, the batch's values replace the stored values. If
+ * `appendOffset` is set, the batch's `metadata` is only an addendum, and is appended to the stored `metadata`.
  */
 export function applyBatchMeta(previousMeta: StoreMeta | null, batchMeta: BatchMeta): StoreMeta {
   const { appendOffset, ...meta } = batchMeta;

@@ -6,8 +6,8 @@
  * The log is divided into numbered pages. The newest page has a key of its own. Older pages are kept in a ring buffer
  * of keys, where each new page replaces the oldest page.
  *
- * Every page carries the log's name, which is a number that identifies the log. If a log is damaged, it ends, and the
- * next commit begins a new log with a new name.
+ * Every page carries the numeric id of its log, `logName`. If the newest page is damaged, the log ends. The next commit
+ * then begins a new log with a new name.
  */
 import type { Logger } from '../ports.ts';
 import { CommitLog } from '../protocol/state/log/commit-log.ts';

@@ -29,9 +29,11 @@ const RETRY_INTERVAL_MS = 10;
  * Tries to lock the file at `path` without waiting, and creates the file if necessary. Each call opens the file anew,
  * so two calls in the same process also exclude each other.
  *
- * @param byteOffset the position of a single byte to lock, so that one file can provide many locks. macOS does not
- *   support this. If omitted, the whole file is locked, and unlocking removes the file. If the process is killed, the
- *   file remains, and the next process reuses it.
+ * By default, the whole file is locked, and unlocking removes the file. If a killed process leaves the file behind, the
+ * next process reuses it.
+ *
+ * @param byteOffset locks only the byte at this position, so that one file can provide many locks. macOS does not
+ *   support this.
  * @returns a function that releases the lock, or null if the lock is already taken
  * @throws the operating system's error, for example if the file system does not support locks
  */

@@ -54,7 +54,7 @@ it('a newcomer that reaches nobody takes plain writes only, and leaves a good ba
   ]);
   expect(answers).toMatchObject(answers.map(() => REFUSED));
   expect(await command.ended(20_000)).not.toBe(0);
-  expect(command.output).toContain('has not caught up');
+  expect(command.output).toContain('has not yet caught up');
   expect(readFileSync(file, 'utf8')).toBe('a good backup');
   expect(await call(b, 'PUT', `${STATE}/k`, { value: 2 })).toMatchObject({ status: 201 });
   expect(await call(b, 'GET', `${STATE}/k`)).toMatchObject({ value: 2 });

@@ -59,7 +59,7 @@ describe.each(volume(LOSSES.slice(0, 1), LOSSES))('%s', (_what, lose, said) => {
       node.start(env);
       expect(await node.ended(BUDGET_MS)).toBe(3);
       expect(node.output.slice(from)).toMatch(said);
-      expect(node.output.slice(from)).toMatch(/restore .*accept(-| the )loss/);
+      expect(node.output.slice(from)).toMatch(/restore .*(accept-loss|continue without them)/);
     }
     expect(readdirSync(stateDir).toSorted()).toEqual(before);
   }, 60_000);

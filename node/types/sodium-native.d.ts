@@ -11,8 +11,8 @@ declare module 'sodium-native' {
     crypto_sign_detached(signature: Uint8Array, message: Uint8Array, secretKey: Uint8Array): void;
 
     /**
-     * Returns whether the signature is valid. Unlike OpenSSL, this function rejects small-order keys and non-canonical
-     * signatures.
+     * Returns whether the signature is valid. This function is stricter than OpenSSL. It rejects weak (small-order)
+     * public keys, and signatures that are not in their canonical encoding.
      */
     crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean;
 
@@ -31,13 +31,17 @@ declare module 'sodium-native' {
     /**
      * Computes the 32-byte X25519 shared secret, and writes it into `shared`.
      *
-     * @throws if the public key is of small order
+     * @throws if the public key is weak (of small order)
      */
     crypto_scalarmult(shared: Uint8Array, secretKey: Uint8Array, publicKey: Uint8Array): void;
 
     /**
      * Encrypts `plain` with ChaCha20-Poly1305 (RFC 8439), and writes the result into `encrypted`, which must be 16
      * bytes longer than `plain`. The nonce has 12 bytes.
+     *
+     * @param associated Optional data that is authenticated, but not encrypted.
+     * @param secretNonce This cipher does not use the parameter.
+     * @returns The number of bytes written.
      */
     crypto_aead_chacha20poly1305_ietf_encrypt(
       encrypted: Uint8Array,

@@ -108,7 +108,7 @@ function createScenarioRows(): readonly string[][] {
 /** Describes when a scenario runs as part of the gate, which is the set of scenarios that every change must pass. */
 function describeGateEntry({ isInQuickGate, backend }: (typeof GATE)[number]): string {
   if (isInQuickGate) return 'yes, also in the quick gate';
-  // The scenario is part of the gate only if the gate runs on this backend.
+  // Such a scenario is part of the gate only on one backend (kind of cluster), for example "if containers".
   if (backend) return `if ${backend}`;
   return 'yes';
 }
@@ -127,13 +127,17 @@ function createCheckerRows(): readonly string[][] {
     const checkers = listCheckers(LATTICE_SCHEMA, { claims, exceptions: {} });
     const condition = claimName === null ? 'always' : `with the claim ${formatInlineCode(claimName)}`;
 
-    // `claim` is the checker's own statement of what must be true, and `promises` are the ids of the related
-    // guarantees.
-    for (const { name, claim, promises = [], needsRealNodes } of checkers) {
+    // `promises` are the ids of the guarantees that the checker covers.
+    for (const { name, claim: checkedStatement, promises = [], needsRealNodes } of checkers) {
       if (rowByChecker.has(name)) continue;
 
       const restriction = needsRealNodes === true ? ', on real nodes' : '';
-      rowByChecker.set(name, [formatInlineCode(name), condition + restriction, promises.join(', '), claim]);
+      rowByChecker.set(name, [
+        formatInlineCode(name),
+        condition + restriction,
+        promises.join(', '),
+        checkedStatement,
+      ]);
     }
   }
   return [...rowByChecker.values()];

@@ -1,6 +1,6 @@
 /**
- * Generates docs/reference/lab-commands.md, the reference for the chaos lab's command line. The content comes from the
- * commander program that parses that command line.
+ * Generates docs/reference/lab-commands.md, the command-line reference of the chaos lab (our fault-injection tool). The
+ * commands and options are read from the lab's own parser, which uses the `commander` library.
  */
 import { Help } from 'commander';
 import type { Command } from 'commander';
@@ -14,12 +14,13 @@ export function formatLabCommandsPage(): string {
     return [link, command.description()];
   });
 
+  // "The lattice" in this text is the product's name for our key-value cluster.
   return formatPage("The lab's commands", [
     'Type `npm run chaos --` in a checkout. The [package](../../chaos/README.md) runs as `npx aethel-chaos`,\n' +
       'and always needs `--target`. Without `--target`, a checkout tests the lattice.\n' +
       'A `<run>` is a directory of results, or `latest`.',
     formatTable(['command', 'what it does'], overviewRows),
-    // A fenced code block. `EXIT_CODES_HELP` begins with the line break that the opening fence needs.
+    // A Markdown code block with the exit codes. `EXIT_CODES_HELP` begins with a line break.
     `\`\`\`text${EXIT_CODES_HELP}\n\`\`\``,
     ...commands.flatMap(formatCommandSection),
   ]);

@@ -1,6 +1,6 @@
 /**
- * Finds broken references for the check of the documents (main.ts): relative Markdown links that lead nowhere, and
- * mentions of files and ADRs (architecture decision records, in docs/adr) that do not exist.
+ * Finds broken references in the documentation: relative Markdown links that lead nowhere, and mentions of missing
+ * files and ADRs (architecture decision records, in docs/adr).
  */
 import path from 'node:path';
 
@@ -8,12 +8,16 @@ import path from 'node:path';
 const LINK_PATTERN = /\]\(([^)\s]+)\)/g;
 /** Captures the name of a source file in backticks. Names such as `x.ts` are placeholders, and do not match. */
 const SOURCE_FILE_PATTERN = /`(?!x\.)([\w./-]+\.(?:ts|tsx|sh))`/g;
-/** Captures the path of a Markdown page, without leading dots and slashes. Glob patterns do not match. */
+/**
+ * Captures the path of a Markdown page, without leading dots and slashes. The lookbehind at the start rejects a match
+ * that begins in the middle of a path or of a glob pattern.
+ */
 const PAGE_PATTERN = /(?<![\w./*-])[./]*(\w[\w./-]*\.md)\b/g;
 /** Matches a mention of one or more ADRs, such as "ADR 1" or "ADRs 1, 2 and 3", even across lines of a comment. */
 const ADR_MENTION_PATTERN = /\bADRs?[\s*/#]+\d+(?:(?:,| and| to) \d+)*/g;
 /** Matches URLs and paths in node_modules, which name files outside the project. */
 const EXTERNAL_PATH_PATTERN = /(?:https?:\/|node_modules)\/\S+/g;
+/** Matches a fenced code block. `[^]` matches any character, including a line break. */
 const CODE_BLOCK_PATTERN = /^```[^]*?^```/gm;
 /** The test of this file is not checked, because it mentions missing files on purpose. */
 const EXEMPT_TEST_FILE = 'scripts/docs/docs.test.ts';

@@ -4,8 +4,9 @@
  *
  * A commit is a group of records that an author signs together, and each commit refers to the author's previous commit.
  * Every record carries a seal, which proves that the record belongs to the commit. The seal consists of the commit's
- * signature, its number of records, and a path of hashes. The malicious member really signs its commits, so each lie
- * has exactly one flaw.
+ * signature, its number of records, and a path of hashes.
+ *
+ * The malicious member's signatures are valid, so that each lie has only the one flaw that it is meant to test.
  */
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';

@@ -1,7 +1,6 @@
 /**
  * Implements some of the lies that a simulated malicious member can tell (table.ts lists all lies). With these lies,
- * the member makes false claims about its records, its acknowledgements or the time. Each lie treats all receivers
- * alike.
+ * the member makes false claims about its records, its acknowledgements or the time.
  *
  * A root is the Merkle root of a node's records, and a version vector lists the writes that a node has seen. A beacon
  * is the summary of its state that a node sends with each heartbeat and poll. The beacon's flag `isHealing` admits that
@@ -39,7 +38,8 @@ export function claimAllRecordsReplaced(): Falsifications {
     falsifyResponse: (realResponse, request) => {
       switch (realResponse.type) {
         case 'missing':
-          // This is an empty last page: there is no position `after` which to continue, and no records are `left`.
+          // This is an empty last page. `after` is the cursor for the next page, and `left` counts the remaining
+          // records.
           return { ...realResponse, root, vector: new VersionVector(), after: null, left: 0, records: [] };
         case 'differences':
           return { ...realResponse, root, ...claimEmptySubtrees(request) };
@@ -103,11 +103,14 @@ export function echoReceiverState({ rng, listMembers, getWallMs }: LieDependenci
   };
 }
 
-/** Acknowledges each push of records in the name of a random member, but signs with its own key. */
+/**
+ * Acknowledges each push of records in the name of a random member, but signs with its own key. To provoke such pushes,
+ * it also spoils its acknowledgements of gossip.
+ */
 export function acknowledgeForOtherMembers({ rng, listMembers, sign }: LieDependencies): Falsifications {
   return {
-    // A gossiped batch, which `number` identifies, is acknowledged with an invalid signature. That makes the writer
-    // push the records directly instead.
+    // An invalid acknowledgement of gossip makes the writer fall back to a direct push. The new signature is invalid
+    // because it covers the wrong bytes, namely the real signature. `number` identifies the gossiped batch.
     falsifyAcknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
     falsifyResponse: (realResponse, request) => {
       if (realResponse.type !== 'transferred') return realResponse;

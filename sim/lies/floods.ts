@@ -1,7 +1,7 @@
 /**
- * Implements the attacks in which a malicious member floods the simulated cluster. table.ts lists all attacks, and
- * calls them lies. The records are validly signed, but no honest node would write them. They aim to fill the memory and
- * the disks of other members, or to block a key.
+ * Implements the attacks ("lies") in which a malicious member floods the simulated cluster with records. The records
+ * are validly signed, but no honest node would write them. They aim to fill the memory and the disks of other members,
+ * or to make a key unwritable. table.ts lists all lies.
  */
 import { hash } from 'node:crypto';
 import { ADMISSION_VALUE, toCertificateKey } from '../../node/protocol/members/certificate.ts';
@@ -88,8 +88,8 @@ export function inventMembers(dependencies: LieDependencies): Falsifications {
 }
 
 /**
- * Returns the sequence number of a flood's first record. Like an honest node, the member starts at the time of its
- * clock in microseconds.
+ * Returns the sequence number of a flood's first record. It is the current time in microseconds, which is also where an
+ * honest node starts.
  */
 export function computeFirstSequence({ getWallMs }: LieDependencies): number {
   return Math.floor(getWallMs() * 1_000);

@@ -1,8 +1,9 @@
 /**
- * Implements the malicious behaviour (a "lie") that table.ts names `anything`, with which a member falsifies all kinds
- * of message at random. The member misreports which writes it has seen (its version vector), the Merkle root of its
- * records, which records it has replaced, what is on its disk, and the time. All choices come from the random generator
- * that it is given.
+ * Makes a simulated cluster member malicious, so that it falsifies all kinds of message at random. In table.ts, this
+ * behaviour has the name `anything`.
+ *
+ * The member misreports which writes it has seen (its version vector), the Merkle root of its records, which records it
+ * has replaced, what is on its disk, and the time.
  */
 import type { Beacon } from '../../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../../node/protocol/gossip/batch.ts';
@@ -17,19 +18,16 @@ import { claimEmptySubtrees, createVectorUpTo } from './false-claims.ts';
 
 /** The largest error, in either direction, of the clock that the member reports. */
 const MAX_CLOCK_ERROR_MS = 120_000;
-/** Whenever the member forges records, it saves each known record with this probability, to replay the record later. */
+/** The probability with which `forgeRecords` saves each known record, to replay it later. */
 const SAVE_RECORD_PROBABILITY = 0.1;
-/** This is an estimate of how many saved records give enough variety. */
+/** A rough limit that leaves enough variety for replays. */
 const MAX_SAVED_RECORDS = 1_000;
 /** A forged delete has a timestamp that lies this far in the past. */
 const FORGED_DELETE_AGE_MS = 60_000;
 /** A forged delete claims to replace up to this many future writes of each member. */
 const MAX_REPLACED_FUTURE_WRITES = 3;
 const MAX_EPISODE_MS = 10_000;
-/**
- * The member chooses the root that it reports from this many candidates, and likewise its version vector. `#chooseRoot`
- * and `#chooseVector` list the candidates.
- */
+/** The number of alternatives from which `#chooseRoot` and `#chooseVector` each choose. */
 const CANDIDATE_COUNT = 3;
 /** The probability that an episode picks a new candidate for each message, instead of keeping one candidate. */
 const VARYING_CANDIDATE_PROBABILITY = 0.3;
@@ -87,7 +85,7 @@ class RandomFalsifier {
     const reportedClockMs = this.#shouldFalsify() ? this.#generateWrongTimeMs() : realBeacon.wallMs;
     const vector = realBeacon.vector === null ? null : this.#chooseVector(realBeacon.vector);
 
-    // With `isHealing: false`, the member never admits that its store has lost records.
+    // A node sets `isHealing` while it restores records that its store has lost. This member never admits that.
     return { ...realBeacon, root, records: recordCount, wallMs: reportedClockMs, isHealing: false, vector };
   }
 
@@ -176,7 +174,7 @@ class RandomFalsifier {
     const { self, sign } = this.#dependencies;
     const receivedRecords = getMessageRecords(request);
     const allPositions = receivedRecords.map((_, position) => position);
-    // `covered` lists the positions of the request's records that the member has really replaced.
+    // In `covered`, a member lists the received records for which it already has a replacement.
     const replacedPositions = this.#shouldFalsify() ? allPositions : response.covered;
 
     const claimedSigner = this.#shouldFalsify() ? this.#pickMemberId() : self;
@@ -235,7 +233,8 @@ class RandomFalsifier {
   #chooseVector(realVector: VersionVector): VersionVector {
     const { rng, listMembers, getWallMs } = this.#dependencies;
     const memberIds = listMembers().map(({ id }) => id);
-    // Sequence numbers start at their author's clock in microseconds. This sequence number is up to a second ahead.
+    // An author's first sequence number is its clock time in microseconds, so real sequence numbers stay below the
+    // current time in microseconds. Up to one second is added.
     const highestSequence = Math.floor(getWallMs() * 1_000) + pickIntegerBelow(rng, 1_000_000);
     const completeVector = createVectorUpTo(memberIds, highestSequence);
 

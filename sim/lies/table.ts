@@ -43,8 +43,8 @@ export const LIES = {
   /** Writes a record that claims to replace the writes of 255 authors that do not exist. */
   locks: fillRecordContext,
   /**
-   * Sends records with a wrong hash in the proof that links them to their commit (a group of records with one
-   * signature).
+   * Sends records whose proof of belonging to a commit has a wrong hash. A commit is a group of records with one
+   * signature.
    */
   'forges-path': (dependencies) => forgeSeals('path', dependencies),
   /** Claims that commits of three records have four records. */

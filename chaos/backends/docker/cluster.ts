@@ -58,13 +58,12 @@ export interface ProjectStartOptions {
   /** Whether Compose builds the images before it creates the containers. Default: false. */
   readonly shouldBuildImages?: boolean;
   /**
-   * Called when all containers have been created and none has started. This is the time to call a node's `recreate`.
+   * Called after the containers are created and before they start, so that the caller can still replace a container.
    */
   readonly onBeforeStart?: () => Promise<void>;
   /**
-   * The services to start before all others. Set this option if a network fault is already active during the start. Its
-   * firewall rules are then loaded for these services before any other service can connect to them. The other services
-   * get their rules as soon as the engine reports their start.
+   * The services to start before all others. Set this option if a network fault is already active during the start.
+   * These services then get their firewall rules before any other service can connect to them.
    */
   readonly firstServices?: readonly string[] | undefined;
   /** Creates the condition under which a node counts as started. By default, a node has started as soon as it runs. */
@@ -93,8 +92,8 @@ const START_TIMEOUT_MS = 60_000;
 const START_CHECK_INTERVAL_MS = 250;
 
 /**
- * The project name under which images are built. Compose labels an image with the name of its project, so with the
- * run's own project name, every run would leave a new image behind.
+ * The project name under which images are built. Compose labels each image with its project name. The name is fixed,
+ * because a name that differs for each run would leave a new image behind every time.
  */
 const BUILD_PROJECT_NAME = 'aethel-target';
 
@@ -208,9 +207,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
 
-    // The lab may be unable to reach published ports on its loopback interface, and then uses tunnels instead. In that
-    // case the TCP ports are not published at all. The engine may report published ports late, and testcontainers would
-    // then give up.
+    // If the lab cannot reach published ports on localhost (`hasLocalPorts` is false), it uses tunnels instead. The TCP
+    // ports are then left unpublished, because testcontainers gives up if the engine reports a published port late.
     const overrideFile = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
     try {
       const scaleEntries = Object.entries(options.scale ?? {});
@@ -279,8 +277,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       await runDockerCompose(buildArguments, { env, signal: options.signal });
     }
 
-    // This command gets no abort signal. After an interrupt, the engine would go on creating containers, and the
-    // clean-up would miss them.
+    // This command must not be aborted. The engine would go on creating containers, and the clean-up would miss them.
     const upArguments = [
       ...getProjectArguments(this.project),
       'up',
@@ -381,8 +378,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /**
-   * Finds the containers of the project, and creates the objects that represent them. With `includesUnlisted`, this
-   * also covers stopped containers, and containers that the target does not list as nodes.
+   * Finds the containers of the project, and creates the objects that represent them.
+   *
+   * @param includesUnlisted Whether to include the containers that are not nodes. Stopped containers are then included
+   *   too.
    */
   async #discoverContainers({ includesUnlisted }: { readonly includesUnlisted: boolean }): Promise<void> {
     const summaries = await this.#listProjectContainers({ includesStopped: includesUnlisted });
@@ -462,7 +461,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
     this.#stopWatchingEvents?.();
     this.rules.close();
-    // After `abandon`, a node no longer creates or starts containers, which the removal below would miss.
+    // `abandon` stops a node from creating or starting further containers. The removal below would miss those.
     await Promise.allSettled(this.#allContainers.map((node) => node.abandon()));
 
     return removeRun(this.engine, this.runId, this.#reaper);
@@ -472,8 +471,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   async #restoreAdoptedContainers(): Promise<void> {
     await this.rules.withdrawAll().catch(() => undefined);
 
-    // Every node is thawed and started, because a node's state does not show a freeze that is still in progress. Both
-    // calls wait for such a freeze, and do nothing if the node is already running.
+    // Even a node that seems to be running is thawed and started, because a freeze may be in progress. Both calls wait
+    // for that freeze, and do nothing to a node that really is running.
     const restorations = this.members.map((node) => node.thaw().then(() => node.start()));
     await Promise.allSettled(restorations);
   }

@@ -126,10 +126,11 @@ export class Disks {
     const disk = await Disk.mount(runInHelper, MOUNT_POINT);
 
     // The volume must not refer to /dev/loopN directly. After a reboot, a leftover container would mount whichever
-    // device has that number then. The volume refers to a symbolic link inside the helper container instead, and that
-    // path stops existing when the helper ends. The same script also copies the files of the source volume.
+    // device has that number then. The volume refers to a symbolic link inside the helper, which disappears with it.
+    //
     // `findmnt` prints /dev/loopN, so the link is /<volume> -> ./dev/loopN.
     const createLinkCommand = 'ln -s ".$(findmnt --noheadings --output SOURCE "$1")" "/$2"';
+    // The script creates the link, and then copies the files of the source volume, if there is one.
     await runInHelper(
       `${createLinkCommand}; if [ -d /from ]; then cp -a /from/. "$1"; fi`,
       MOUNT_POINT,

@@ -21,8 +21,11 @@ import { openShell } from './shell.ts';
 import type { Shell } from './shell.ts';
 
 /**
- * Something that a fault needs from the engine, such as `cut` (a network partition) or `freeze`. `reset` is the variant
- * of `cut` that rejects packets instead of dropping them.
+ * Something that a fault needs from the engine. The less obvious features are:
+ *
+ * - `cut` drops the packets between nodes, and `reset` rejects them.
+ * - `delay` and `link` redirect traffic through a proxy.
+ * - `crash` sends signals to a container's process, and `syscalls` attaches strace to it.
  */
 type Feature = Capability | 'reset';
 
@@ -74,7 +77,7 @@ const SAMPLE_RULES: readonly (readonly [Feature, RuleBlock])[] = [
   ['delay', SAMPLE_PROXY_RULES],
   ['link', SAMPLE_PROXY_RULES],
 ];
-/** The lab's rules expire by themselves after a time, called their lease. */
+/** The rules that the lab loads always expire by themselves. The sample rules expire after this time. */
 const SAMPLE_RULES_LEASE_SECONDS = 60;
 
 const TEST_PORT = 8000;
@@ -107,7 +110,7 @@ const featuresByEngine = new WeakMap<ContainerRuntimeClient, EngineFeatures>();
  * Returns the features of the engine. The first call in a process takes about a second, and later calls return the
  * cached result. The engine must already have the image with the lab's tools (see `ensureFaultsImage`).
  *
- * @param runId The run with whose labels the test containers are created. They are removed before the function returns.
+ * @param runId The test containers are labelled with this id. They are removed before the function returns.
  * @throws the engine's error if the engine cannot run a container at all
  */
 export async function detectEngineFeatures(

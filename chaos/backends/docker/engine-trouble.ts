@@ -46,8 +46,8 @@ const MAX_DISPLAYED_ADDRESS_LENGTH = 200;
 /**
  * Checks whether an engine responds at the address in DOCKER_HOST.
  *
- * @param context The name of the Docker context from which the address was taken. Null or undefined means that the user
- *   has set DOCKER_HOST directly.
+ * @param context If the caller has filled in DOCKER_HOST from a Docker context, the name of that context. Null or
+ *   undefined if the user has set DOCKER_HOST.
  * @returns null if an engine responds, or if DOCKER_HOST is unset
  */
 export async function findDockerHostTrouble(

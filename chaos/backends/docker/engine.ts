@@ -1,5 +1,5 @@
 /**
- * The lab's helpers for the container engine (Docker or Podman), for the tasks that testcontainers does not cover. They
+ * Helpers for the container engine (Docker or Podman), for tasks that the library testcontainers does not cover. They
  * connect to the engine and run commands in containers. They also find and remove the containers, networks and volumes
  * of a run, which all carry the labels from `getRunLabels`.
  */
@@ -28,8 +28,8 @@ export const REPLICA_NUMBER_LABEL = 'com.docker.compose.container-number';
 const MAX_PAUSE_ATTEMPTS = 3;
 
 /**
- * How often `removeRun` looks for remaining resources. It must look again, because a container that was still being
- * created appears late.
+ * The most times that `removeRun` looks for remaining resources. Once is not enough, because a container that was still
+ * being created appears late.
  */
 const MAX_REMOVAL_ROUNDS = 40;
 
@@ -348,9 +348,12 @@ export async function removeRun(
 }
 
 /**
- * Extracts the text from the output of a container. Docker sends the output in frames. Each frame has a header of eight
- * bytes, followed by the text: one byte for the stream, three zero bytes, and four bytes for the length of the text
- * (big-endian).
+ * Extracts the text from the output of a container. Docker sends the output in frames, each with this layout:
+ *
+ *   1 byte    stream (standard output or standard error)
+ *   3 bytes   zero
+ *   4 bytes   length of the text, big-endian
+ *   the text
  */
 export function decodeOutputFrames(frames: Buffer): string {
   // A container with a terminal sends plain text, which has no zero byte at the position where a header has one.

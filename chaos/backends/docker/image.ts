@@ -104,6 +104,7 @@ export async function ensureFaultsImage(
 
   reportProgress(`building ${FAULTS_IMAGE}`);
   const localBase = await findLocalBaseImage(engine);
+  // A machine without a registry may reach its package mirror only from the host's own network.
   const baseArguments = localBase === null ? [] : ['--network', 'host', '--build-arg', `BASE=${localBase}`];
   const labelAndTagArguments = ['--label', `${SOURCE_HASH_LABEL}=${sourceHash}`, '--tag', FAULTS_IMAGE];
   const context = path.dirname(dockerfile);

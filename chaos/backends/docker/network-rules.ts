@@ -39,11 +39,9 @@ export interface NetworkNode {
   readonly namespaceSharers?: readonly Pick<NetworkNode, 'ports'>[];
   /** The roles of the ports that may carry no traffic for several seconds. */
   readonly idlePortRoles?: readonly string[];
-  /**
-   * Whether nothing may be listening on some of the ports. If so, a refused connection also shows that packets pass.
-   */
+  /** Whether some ports may have no listener. If so, a refused connection also shows that packets pass. */
   readonly mayHaveClosedPorts?: boolean;
-  /** Whether this is a container of the Compose project that the system under test does not list as a node. */
+  /** Whether this container belongs to the Compose project, but is not one of the nodes under test. */
   readonly isUnlisted?: boolean;
   /** The helper container in the node's current namespace. Reading this property throws while the node is stopped. */
   readonly sidecar: Sidecar;
@@ -54,8 +52,8 @@ export interface NetworkNode {
 }
 
 /**
- * Describes which rules a fault needs on each node, and what effect the rules have. The rules of one fault on one node
- * are called a *block*. The requirement object also serves as the identity of its fault.
+ * Describes which rules a fault needs on each node, and what effect the rules have. A `RuleBlock` is the set of rules
+ * of one fault on one node. Each fault has one requirement object, so the methods below use it to identify the fault.
  */
 export interface RuleRequirement {
   /** Returns the rules that the node's namespace needs now, or null if the fault needs no rules there. */
@@ -84,7 +82,10 @@ export interface NodeRuleState {
 interface BlockedTraffic {
   /** The number of blocked packets, by the name of the node that sent them. */
   readonly packetsBySender: ReadonlyMap<string, number>;
-  /** The packet count of each rule that has a counter. Packet loss has two: all packets, and the dropped packets. */
+  /**
+   * The packet count of each rule that has a counter. A packet-loss fault has two such rules. The first counts all
+   * packets, and the second the dropped packets.
+   */
   readonly packetsByRule: readonly number[];
   readonly packets: number;
   readonly bytes: number;
@@ -322,6 +323,7 @@ export class NetworkRules {
     const namedNodes = nodes.filter((node) => nodeNames.includes(node.name));
 
     const sendPackets = async (from: NetworkNode, sidecar: Sidecar): Promise<void> => {
+      // The datagrams go to the UDP port numbers of both the sender and the receiver.
       const udpDestinations = listDestinations(from, namedNodes, (to) => listUdpPorts(from, to));
       if (udpDestinations.length > 0) await sidecar.sendDatagrams(udpDestinations);
       if (nodeNames.includes(from.name)) await sidecar.probe(listDestinations(from, nodes, listTcpPorts));
@@ -371,8 +373,7 @@ export class NetworkRules {
   async #loadRules(fault: ActiveFault, assignments: readonly RuleAssignment[]): Promise<number> {
     const nodeNameByAddress = new Map<string, string>();
     for (const node of this.runningNodes) {
-      // Two nodes reach each other in their common networks. A node has all its networks in common with itself,
-      // so this call lists all its addresses.
+      // Passing the node as its own peer lists all its addresses.
       for (const address of listReachableAddresses(node, node)) nodeNameByAddress.set(address, node.name);
     }
 
@@ -508,7 +509,7 @@ export class NetworkRules {
         sidecar.applyRuleset(renderRenewal(fault.tableName, LEASE_SECONDS)),
       );
     } catch {
-      // The renewal fails if the lease has already expired. Record that the fault was interrupted, and restore it.
+      // The renewal fails if the lease has already expired. Record that as a failed check, and load the rules again.
       fault.pastChecks.push({
         claim: `${node.name}: the firewall rules never expired during the fault`,
         holds: false,
@@ -727,6 +728,7 @@ function countBlockedTraffic(
 ): BlockedTraffic {
   if (listing === null) return NO_BLOCKED_TRAFFIC;
 
+  // `listing.pairs` has one counter for each address (`peer`) whose packets were blocked.
   const packetsBySender = new Map<string, number>();
   for (const { peer, packets } of listing.pairs) {
     const senderName = nodeNameByAddress.get(peer);

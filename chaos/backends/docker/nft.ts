@@ -57,8 +57,8 @@ interface ProxyBlock {
   readonly gateways: readonly string[];
   /**
    * Whether the kernel supports the `socket` expression. If so, connections are redirected only while the node is
-   * listening. Without that check, the proxy may accept a connection for a node that is exiting, and then lose its
-   * network before it can notify the client.
+   * listening. Otherwise the proxy may accept a connection for a node that is exiting, and the client is never told
+   * that the node has gone.
    */
   readonly canMatchSockets?: boolean;
 }
@@ -358,8 +358,8 @@ ${counterLine}    elements = { ${elements.join(', ')} }
 }
 
 /**
- * Renders the chain that filters arriving packets. Each rule applies only during the lease, and not to loopback
- * traffic.
+ * Renders the chain `input`, which filters arriving packets. It uses the hook `prerouting`, so that it runs before any
+ * redirect. Each rule applies only during the lease, and not to loopback traffic.
  */
 function renderInputChain(rules: readonly string[]): string {
   const ruleLines = rules.map((rule) => `    meta l4proto @lease iif != "lo" ${rule}\n`);

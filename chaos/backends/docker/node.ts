@@ -470,7 +470,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   crash(): Promise<number> {
     return this.#operationQueue.run(async () => {
       const requestedAt = Date.now();
-      // `$first` is the id of the container's main process.
+      // `#runScriptOnProcesses` sets `$first` to the id of the container's main process.
       await this.#runScriptOnProcesses('kill -KILL $first && echo killed', { mayKillNode: true });
       return requestedAt;
     });
@@ -761,7 +761,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     return inspection;
   }
 
-  /** Call this after an exit. If the engine still reports the container as running, the engine is restarting it. */
+  /** Call this after an exit. The engine keeps the flag `Running` set only if it restarts the container. */
   #recordRestartState(inspection: ContainerInspection): void {
     this.#knownRestartCount = inspection.RestartCount;
     this.#isRestarting = inspection.State.Running;

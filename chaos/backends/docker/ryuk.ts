@@ -36,8 +36,7 @@ async function canObtainRyukImage(engine: ContainerRuntimeClient): Promise<boole
   // The user has named another image, which is assumed to be available.
   if ('RYUK_CONTAINER_IMAGE' in process.env) return true;
 
-  // A machine that cannot reach a registry is set up with a locally built base image. If there is no such image, the
-  // machine can presumably pull Ryuk's image.
+  // A locally built base image is a sign of an offline machine. Without that sign, assume that the pull will work.
   const localBaseImageName = await findLocalBaseImage(engine);
   if (localBaseImageName === null) return true;
 

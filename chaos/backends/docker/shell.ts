@@ -1,9 +1,9 @@
 /**
- * Runs commands in a container through bash processes that stay open. The lab uses this for its frequent commands, such
- * as loading firewall rules and sending probes.
+ * Runs commands in a container through bash processes that stay open. The chaos lab uses this for its frequent
+ * commands, such as loading firewall rules and probing ports.
  *
- * Starting each command through the engine would cost a tenth of a second of CPU time. On a small machine, that would
- * starve the nodes just when a fault begins or ends.
+ * Starting each command through the Docker engine would cost a tenth of a second of CPU time. On a small machine, that
+ * would starve the nodes just when a fault begins or ends.
  */
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';

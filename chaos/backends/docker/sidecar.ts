@@ -50,8 +50,8 @@ const SENT_PACKETS_INDEX = 9;
 const MAX_PROCESSES = 64;
 
 /**
- * A sidecar gets 16 times the default CPU share, because its proxy must react quickly when a node dies. The proxy must
- * then pass the closing of the node's connections on to the clients before the engine removes the network.
+ * This is 16 times the default CPU share. When a node dies, the container engine soon removes its network. The proxy
+ * must run before that, to close the clients' connections.
  */
 const CPU_SHARES = 16_384;
 
@@ -101,7 +101,7 @@ export class Sidecar {
       // tcpdump needs NET_RAW, and also SETGID, because it sets its groups even if it stays root.
       .withAddedCapabilities('NET_ADMIN', 'NET_RAW', 'SETGID')
       .withLabels({ ...labels })
-      // The run's labels already register the container for clean-up. See ./ryuk.ts.
+      // The container is already cleaned up through its labels (see ./ryuk.ts).
       .withAutoCleanup(false)
       .start();
 
@@ -190,7 +190,7 @@ export class Sidecar {
    * @throws FaultError if the script fails
    */
   async runScript(script: string, argument: string, signal?: AbortSignal): Promise<string> {
-    // The first word after the script becomes $0.
+    // bash assigns 'sidecar' to $0, and `argument` to $1.
     return this.#runCommand(['bash', '-c', script, 'sidecar', argument], signal);
   }
 

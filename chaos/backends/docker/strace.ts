@@ -25,8 +25,9 @@ type SyscallFault = 'kill' | 'EIO' | 'ENOSPC';
 const TIMEOUT_SECONDS = 5;
 
 /**
- * How long a call is held up before the node is killed. The delay gives a buggy node the time to acknowledge data that
- * is not stored yet. It is short, because after 50 ms another flush has often stored that data.
+ * How long a call is held up before the node is killed. In this time, a buggy node may acknowledge data that is not
+ * stored yet. The delay must stay well below 50 ms. By then, a later flush has often stored the data, which hides the
+ * bug.
  */
 const DELAY_BEFORE_KILL_SECONDS = 0.015;
 
@@ -130,8 +131,8 @@ done; echo "$said"`;
 
 /** Throws a FaultError if the output shows that strace was not allowed to attach to the node. */
 function throwIfTracingWasDenied(output: string): void {
-  // The colon distinguishes strace's own errors from failed calls of the node, such as `= -1 EACCES (Permission
-  // denied)`.
+  // The pattern requires a colon, which only strace's own errors have. A failed call of the node looks different: `= -1
+  // EACCES (Permission denied)`.
   const hasPermissionError = /: (Operation not permitted|Permission denied)/.test(output);
   const wasFaultInjected = /^hit$/m.test(output);
   if (hasPermissionError && !wasFaultInjected) throw new FaultError('ptrace is not allowed here');

@@ -1,8 +1,7 @@
 /**
- * Manages the lab's temporary directories, each of which contains a run file. The run file records the lab process that
- * owns the directory, and the ids of any node processes that it has started. If the lab is killed, `chaos clean` and
- * the reaper (a separate clean-up process, see ../reaper.ts) use the file to find the processes and directories that
- * are left.
+ * Manages the temporary directories of the chaos lab. Each directory contains a *run file* with the process ids of the
+ * lab and of the nodes that it has started. If the lab is killed, `chaos clean` uses these files to find the processes
+ * and directories that are left.
  */
 import {
   existsSync,
@@ -92,7 +91,8 @@ function parseRunFile(text: string, directoryName: string): RunFile | null {
   if (!('harness' in content) || typeof content.harness !== 'number') return null;
   if (!('nodes' in content) || !Array.isArray(content.nodes)) return null;
 
-  // A copy has a different name from the name in its run file. Older versions of the lab did not record the name.
+  // A user's copy of a lab directory must not be cleaned up. It is recognised by its different name. Run files from
+  // older versions of the lab have no `name`.
   const isCopy = 'name' in content && content.name !== directoryName;
   if (isCopy) return null;
 

@@ -114,7 +114,7 @@ export class Pipe {
     }
   }
 
-  /** Holds back all events for one side or for both sides. Silences add up, until `resume` ends all of them. */
+  /** Holds back all events for one side or for both. If the other side is already silenced, both are silenced. */
   addSilence(addedSilence: SilencedSide): void {
     const isDifferentSilenceActive = this.#silence !== null && this.#silence !== addedSilence;
     this.#silence = isDifferentSilenceActive ? 'both' : addedSilence;
@@ -147,8 +147,8 @@ export class Pipe {
   /** Ends the connection with a TCP reset to both sides. */
   reset(): void {
     this.#terminate((socket) => {
-      // Node cannot reset a socket that is sending its FIN. It would leak the handle, and loop for ever at exit.
-      // `writableEnded` becomes true when the sending of the FIN begins, and `writableFinished` when it is complete.
+      // Resetting a socket that is sending its FIN makes Node.js leak the handle and hang at exit. `writableEnded`
+      // becomes true when the sending of the FIN begins, and `writableFinished` when it is complete.
       const isSendingFin = socket.writableEnded !== socket.writableFinished;
       if (isSendingFin || socket.connecting) socket.destroy();
       else socket.resetAndDestroy();
@@ -267,9 +267,10 @@ export class Pipe {
   }
 
   /**
-   * Handles the conditions that pick single requests. If the chunk is a request, each such condition may choose an
-   * action, which applies either to the request or to the next response. The actions for this channel are then
-   * performed.
+   * Lets the conditions interfere with a single chunk, in two steps:
+   *
+   * - If the chunk is a request, each condition may choose an action for it or for its response.
+   * - The pending actions for this chunk's direction, such as a delay or a loss, are performed.
    */
   async #interceptChunk(channel: Channel, chunk: Buffer): Promise<void> {
     const { conditions } = this.#dependencies;

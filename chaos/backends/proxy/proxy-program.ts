@@ -1,10 +1,13 @@
 /**
- * The proxy in front of one node, as a standalone program. It runs in the node's sidecar, a helper container in the
- * same network namespace, where nftables redirects the connections of other containers to it. The program creates one
- * `TcpProxy` per link, that is, per client address and port, and applies the conditions of faults, such as delays.
+ * A standalone program that proxies the incoming connections of one node, in order to disturb their traffic. It runs in
+ * a helper container that shares the node's network namespace. There, nftables redirects the connections of other
+ * containers to it.
  *
- * The lab (./remote-proxy.ts) writes commands to the program's standard input, and reads reports from its standard
- * output. Each message is one line of JSON.
+ * A link is the traffic from one client address to one port of the node, and has its own `TcpProxy`. A condition is an
+ * effect on a link, such as a delay.
+ *
+ * The chaos lab (./remote-proxy.ts) writes commands to the program's standard input, and reads reports from its
+ * standard output. Each message is one line of JSON.
  *
  * This file, ./proxy.ts and ./pipe.ts are copied into the container. At run time, they may therefore import only each
  * other and Node's built-in modules.
@@ -38,9 +41,9 @@ export type ProxyCommand = Configuration | Decision;
 interface Configuration {
   readonly rules: readonly ProxyRule[];
   /**
-   * Maps the first two bytes of a client's address to the first two bytes of a loopback address. The proxy connects to
-   * the node from that loopback address, whose last two bytes are the client's. A NAT rule then restores the client's
-   * first two bytes, so that the node sees the client's real address.
+   * Maps the first two bytes of a client's address to those of a loopback address, for example '172.18' to '127.1'. For
+   * the client 172.18.0.5, the proxy then connects to the node from 127.1.0.5. A NAT rule changes that address back, so
+   * that the node sees the client's real address.
    */
   readonly masks: Readonly<Record<string, string>>;
 }
@@ -212,7 +215,7 @@ function updateConditions(link: Link, nodePort: number, clientAddress: string): 
   }
 }
 
-/** Creates the condition of a rule, with callbacks that send their calls on to the lab. */
+/** Creates the condition of a rule. Its callbacks report hits to the lab, and request the lab's decisions. */
 function createCondition(rule: ProxyRule): LinkCondition {
   const condition: LinkCondition = { ...rule.toxic, onHit: () => sendReport({ hit: rule.id }) };
 

@@ -2,18 +2,17 @@
  * A TCP proxy for one link, which is the traffic from one client to one port of a server. A fault imposes conditions on
  * the proxy, such as a delay, a bandwidth limit or a reset. If several conditions are active, their effects combine.
  *
- * This is the main file of the folder. ./pipe.ts forwards a single connection. The proxy runs in the lab's own process
- * for links from a user's test and for links between plain processes. For links between containers, it runs as a
- * separate program (./proxy-program.ts), which the lab controls through ./remote-proxy.ts.
+ * This is the main file of the folder. ./pipe.ts forwards a single connection. For links between containers, the proxy
+ * runs as a separate program (./proxy-program.ts). For all other links, it runs in the lab's own process.
  *
- * The condition `silence` imitates a firewall that drops packets, for backends that have no firewall:
+ * The condition `silence` imitates a firewall that drops packets:
  *
  * - During the silence, the proxy passes on neither data nor a close. It keeps the data, as the sender's kernel would.
  * - New connections are accepted, because a listener in user space cannot avoid that. They then receive nothing, so
  *   that the client times out.
  * - After the silence, new connections work at once. Old connections resume only after a delay that is as long as the
- *   silence was. Real connections behave similarly, because TCP doubles the pause between its retransmissions
- *   (measured: a delay of 24 s after a partition of 30 s).
+ *   silence was. Real connections behave similarly, because TCP doubles the pause between its retransmissions. We
+ *   measured a delay of 24 s after a partition of 30 s.
  */
 import net from 'node:net';
 import { once } from 'node:events';
@@ -196,7 +195,7 @@ export class TcpProxy {
     }
   }
 
-  /** Resumes the connections that are silent now after a delay, which imitates TCP's retransmission back-off. */
+  /** Waits for `delayMs`, and then resumes the connections that were silent at the time of the call. */
   #resumeSilentPipesAfter(delayMs: number): void {
     const silentPipes = [...this.#pipes].filter((pipe) => pipe.isSilent);
 

@@ -12,11 +12,11 @@ import { parseJsonOrKeepText } from '../../core/util/json.ts';
 import type { ProxyCommand, ProxyReport, ProxyRule } from './proxy-program.ts';
 
 /**
- * Applies a condition to the connections from some addresses to one port of the node. A route is the lab's form of the
- * program's `ProxyRule`. It has the complete condition, including its callbacks, in place of two fields of the rule:
+ * Applies a condition to the connections from some addresses to one port of the node. `toRule` converts a route to the
+ * `ProxyRule` that the program gets. In a rule, two fields replace `condition`:
  *
- * - `toxic`, which is the data of the condition. The term comes from Toxiproxy.
- * - `asks`, which tells whether the program must let the lab decide what happens to each request of a client.
+ * - `toxic` is the data of the condition. The term comes from Toxiproxy.
+ * - `asks` is true if the lab must decide what happens to each request of a client.
  */
 export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks'> {
   readonly condition: LinkCondition;
@@ -59,9 +59,9 @@ export class RemoteProxy {
    *
    * @param faultId Any string that is unique to the fault.
    * @param routes The new routes. An empty list removes the fault from the proxy.
-   * @param loopbackPrefixes Maps the first two bytes of a client's address to those of the loopback address from which
-   *   the proxy connects to the node for that client. The program calls them `masks`. The default is the value from the
-   *   previous call.
+   * @param loopbackPrefixes The proxy connects to the node from a loopback address that stands for the client. This map
+   *   translates the first two bytes of the client's address to those of the loopback address. The program calls it
+   *   `masks`. The default is the map from the previous call.
    * @throws FaultError if the program has ended or cannot apply the routes
    */
   async setRoutes(

@@ -1,10 +1,10 @@
 /**
- * Makes TCP ports of a container available on the lab's loopback interface, for the cases in which the Docker engine
- * does not publish them there, such as an engine on another host.
+ * Makes TCP ports of a container available on the loopback interface of this machine. This is needed if Docker cannot
+ * publish the ports here, for example because the Docker engine runs on another host.
  *
- * The tunnel server (./tunnel-server.cjs) runs in the container's network namespace. The lab reaches that process
- * through its standard input and output, which the engine's API provides wherever the engine runs. HTTP/2 multiplexes
- * all connections over these streams, and the server connects each of them to its port.
+ * A tunnel server (./tunnel-server.cjs) runs in the container's network namespace. Docker's API gives access to the
+ * standard input and output of that process. This file runs one HTTP/2 session over those two streams. Each local
+ * connection becomes an HTTP/2 stream, which the tunnel server connects to the destination port.
  */
 import { on, once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -81,7 +81,7 @@ export class Tunnel {
   /** Forwards one local connection through a new HTTP/2 stream. */
   async #relayConnection(socket: net.Socket, { host, port }: Endpoint): Promise<void> {
     this.#openSockets.add(socket);
-    // This handler ignores errors while the session is still opening.
+    // Without a handler, an error that occurs while the session is opening would crash the process.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#openSockets.delete(socket));
 
@@ -117,7 +117,7 @@ export class Tunnel {
         maxSessionMemory: SESSION_MEMORY_MB,
       });
 
-      // Each stream handles the errors of the session, and the next connection opens a new session.
+      // The streams of a failed session report the error themselves, so it can be ignored here.
       session.on('error', () => undefined);
       session.on('close', () => {
         this.#sessionPromise = null;

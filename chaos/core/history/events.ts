@@ -1,8 +1,9 @@
 /**
- * Declares the events that the lab itself records in the history of a run, as opposed to the calls of clients.
- * Checkers and reports use these declarations to recognise the events. All field names are part of the stored format.
+ * Declares the events that the chaos lab itself records in the history of a run, such as the start of a fault. Checkers
+ * and reports use these declarations to recognise the events. All field names are part of the stored format.
  *
  * `defineEvent` takes the source that records the event, the event's name, and the schema of its value.
+ * `defineNodeEvent` does the same for an event that concerns one node.
  */
 import { z } from 'zod';
 import { FaultEffect, FaultSpec } from '../fault-spec.ts';
@@ -62,6 +63,7 @@ export const LAB_EVENTS = {
       backend: ShortText,
       seed: z.int().min(0),
       nodes: NodeNames,
+      /** The guarantees that the run checks. */
       claims: RunClaims.optional(),
       /** The checkers that are switched off, each with the reason. */
       exceptions: Exceptions.optional(),
@@ -90,8 +92,7 @@ export const LAB_EVENTS = {
       /** The longest duration that the scenario allows, or null if there is no budget. */
       budgetMs: DurationMs.nullable(),
       /**
-       * Set if the budget applies strictly, even to real (not simulated) nodes. By default, real nodes get a more
-       * generous limit.
+       * Set if `budgetMs` is the exact limit even for real nodes. Otherwise they get more time than simulated nodes.
        */
       isStrict: z.literal(true).optional(),
     }),

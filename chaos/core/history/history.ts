@@ -107,7 +107,7 @@ export class History {
    */
   add(opWithoutTime: Omit<Op, 'time'>, time: number = this.now()): number {
     const op = { ...opWithoutTime, time: roundToTenths(time) };
-    // Checkers validate the values that they read from a file, but not those that this process has recorded itself.
+    // This process created the value, so checkers need not validate it as they would a value from a file.
     if (typeof op.value === 'object' && op.value !== null) TRUSTED_VALUES.add(op.value);
 
     for (const listener of this.#listeners) listener(op);

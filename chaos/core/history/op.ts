@@ -124,8 +124,9 @@ export function defineNodeEvent<Value>(
 }
 
 /**
- * The values that this program has recorded itself, as opposed to values read from a file. They are not validated,
- * because a malformed response from a node must make a checker fail instead of crashing the lab.
+ * The values that this program has recorded itself, as opposed to values read from a file. They skip validation. Such a
+ * value may hold a node's malformed response, which a checker must report as a failure. A validation error would crash
+ * the lab instead.
  */
 export const TRUSTED_VALUES = new WeakSet<object>();
 

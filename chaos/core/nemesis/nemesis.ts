@@ -1,16 +1,15 @@
 /**
  * The nemesis (Jepsen's term) injects faults into a cluster, heals them, and waits until the system has recovered. It
- * records each phase of a fault in the history of the run, along with two proofs: evidence that the fault took effect,
- * and evidence that it is gone afterwards. Scenarios, users' tests, the `explore` command and the demo's web page all
- * use the nemesis, and differ only in when they call it.
+ * records each phase of a fault in the history of the run. It also records two proofs: that the fault took effect, and
+ * that it is gone afterwards. After the first failure, no further step begins, and the active faults are removed.
  *
- * A step is a fault or an action, such as an operator's command. Overlapping steps form a round. A round begins when a
- * step starts while no other step is in progress, and it ends with a recovery after its last step has ended. After the
- * first failure of the system or of the lab, no further step begins, and the active faults are lifted.
- *
- * To *lift* a fault is only to remove it. To *heal* a fault is to lift it, and to prove that it is gone. A step may
- * have a *timing plan*, which fixes its start and its duration in advance. A fault without a plan lasts until it is
- * healed.
+ * This file uses these terms:
+ * - The *lab* is this chaos-testing tool, and the *system* is the software under test.
+ * - A *workload* is a group of test clients that use the system.
+ * - A *step* is a fault or an action, such as an operator's command.
+ * - A *round* is a group of overlapping steps. The system must recover after each round.
+ * - To *lift* a fault is to remove it. To *heal* a fault is to lift it and to prove that it is gone.
+ * - A *timing plan* fixes a step's start and duration in advance. A fault without a plan lasts until it is healed.
  *
  * In this folder, ./schedule.ts defines the steps as data, and ./schedule-runner.ts runs each step at its time.
  *
@@ -37,9 +36,8 @@ export interface NemesisOptions {
    */
   readonly allowsProbes?: boolean;
   /**
-   * How long the nemesis retries a failed proof of a fault that has no timing plan, in ms. The caller may heal such a
-   * fault at once, but some evidence takes time: a clock must drift, or enough packets must pass. With 0, each proof
-   * is tried once. Default: 15,000, which is a guess.
+   * How long the nemesis retries a failed proof, in ms. Retries help because some evidence takes time to appear, such
+   * as the drift of a clock. Faults with a timing plan are never retried. Default: 15,000, which is a guess.
    */
   readonly proofLimitMs?: number;
   /**
@@ -48,7 +46,7 @@ export interface NemesisOptions {
    * where no verdict is computed. Default: false.
    */
   readonly survivesFailures?: boolean;
-  /** Receives all steps so far with their actual times whenever that list changes, so that the run can be replayed. */
+  /** Receives all steps so far, with their actual times, whenever that list changes. The list allows a replay. */
   readonly onStepsRun?: (steps: readonly ScheduledStep[]) => void;
 }
 
@@ -56,14 +54,17 @@ export interface NemesisOptions {
 export interface StepTimingPlan {
   /** Resolves when the step may begin. */
   waitForStart(): Promise<void>;
-  /** Is called when the step has begun. Returns a function that waits for the step's planned duration to pass. */
+  /**
+   * Is called when the step has begun. Returns a function `hold`, which waits until the step's planned duration has
+   * passed. `hold(0.5)` waits for half of it.
+   */
   startHold(begunAt: number): FaultHold;
   /** Whether no other fault is close in time, so that any measured effect can be attributed to this step. */
   readonly isAlone: boolean;
 }
 
 export interface InjectedFault {
-  /** The step, with the actual leader of the cluster in place of the planned leader. */
+  /** The step as it was run. If it was aimed at the cluster's leader, it names the node that was the leader then. */
   readonly step: ScheduledFault;
   /** Describes how the backend implements the fault. */
   readonly mechanism: string;
@@ -208,7 +209,8 @@ export class Nemesis {
     healResult.catch(injection.reject);
     const execution = await injection.promise;
 
-    // If the nemesis survives failures, each call of `heal` after the first one retries a failed healing.
+    // The first call of `heal` returns the result of the background step. With `survivesFailures`, a later call tries
+    // again if that result was a failure.
     let mayRetry = false;
     const heal = (): Promise<HealResult> => {
       healRequest.resolve();
@@ -271,30 +273,31 @@ export class Nemesis {
     const { fault } = execution;
 
     this.lab.reportProgress(`#${step.id} ${fault.name}: ${fault.mechanism}`);
-    const watches = await this.#startWatches(execution);
+    const watchers = await this.#startWatchers(execution);
     this.signal.throwIfAborted();
 
     const injectionStartedAt = this.lab.history.now();
     let endTimes: FaultEndTimes;
     try {
-      endTimes = await this.#injectProveAndLift(execution, watches);
+      endTimes = await this.#injectProveAndLift(execution, watchers);
     } catch (error) {
       const wasInjected = execution.begunAt !== null;
       if (error instanceof FaultError) this.#recordUnproven(execution, error, injectionStartedAt);
 
-      // The code below ignores some errors of `lift`. Interactive use must not, so that the caller can retry `heal`.
+      // With `survivesFailures`, an error of `lift` must reach the caller, who can then retry `heal`. So this case
+      // avoids the code below, which swallows that error.
       if (this.#options.survivesFailures === true && wasInjected) return this.#healAfterFailure(execution);
 
       const isLifted = await fault.lift().then(
         () => true,
         () => false,
       );
-      // Only a FaultError lets the run continue, and only if the fault is gone. While a fault stays active, the system
-      // cannot be blamed for not recovering.
+      // A FaultError means only that the fault is unproven, so the run may continue. The fault must be gone, however,
+      // because the system cannot be expected to recover while the fault is active.
       const isStillActive = wasInjected && !isLifted;
       if (!(error instanceof FaultError) || isStillActive) throw error;
 
-      // This run can no longer pass. It continues anyway, because a violation that later steps find still counts.
+      // With an unproven fault, the run can no longer pass. It continues because later steps may still find a bug.
       const liftedAt = this.#recordPhase(execution, 'lifted');
       endTimes = { liftedAt, endedAt: liftedAt };
       control.onInjectionEnded(execution);
@@ -324,7 +327,7 @@ export class Nemesis {
   }
 
   /** Notifies each workload that the fault is about to begin. A workload may return callbacks for the later phases. */
-  #startWatches(execution: FaultExecution): Promise<readonly (FaultWatch | undefined)[]> {
+  #startWatchers(execution: FaultExecution): Promise<readonly (FaultWatch | undefined)[]> {
     const { id, spec, holdMs } = execution.step;
     const { nodes } = execution.facts;
     const isAlone = (): boolean => isOnlyFault(execution);
@@ -336,7 +339,7 @@ export class Nemesis {
   /** Injects the fault, proves that it is active, keeps it active for its duration, and lifts it. */
   async #injectProveAndLift(
     execution: FaultExecution,
-    watches: readonly (FaultWatch | undefined)[],
+    watchers: readonly (FaultWatch | undefined)[],
   ): Promise<FaultEndTimes> {
     const { history, reportProgress } = this.lab;
     const { step, fault, control } = execution;
@@ -356,9 +359,10 @@ export class Nemesis {
       control.healRequest.then(() => this.signal.throwIfAborted());
     const hold: FaultHold = control.plan?.startHold(begunAt) ?? waitForHealRequest;
     control.onInjectionEnded(execution);
-    await Promise.all(watches.map(async (watch) => watch?.onActive?.({ begunAt, completeAt, hold })));
+    await Promise.all(watchers.map(async (watcher) => watcher?.onActive?.({ begunAt, completeAt, hold })));
 
-    // The evidence is collected after half of the duration, so that collecting it does not lengthen the outage.
+    // The evidence is collected halfway through a planned fault, so that collecting it does not lengthen the outage.
+    // Without a plan, `hold` ignores the fraction, and the evidence is collected when the caller asks for healing.
     await hold(0.5);
     const collectEvidence = (): Promise<Evidence> =>
       classifyErrors(fault.collectEvidence({ shouldProbe: this.#mayProbe(execution) }));
@@ -372,9 +376,10 @@ export class Nemesis {
     const liftedEpochMs = await classifyErrors(fault.lift());
     const liftedAt = this.#recordPhase(execution, 'lifted', history.fromEpochMs(liftedEpochMs));
     reportProgress(`#${step.id} ${fault.name} healed`);
-    await Promise.all(watches.map(async (watch) => watch?.onHealed?.(liftedAt)));
+    await Promise.all(watchers.map(async (watcher) => watcher?.onHealed?.(liftedAt)));
 
-    // For a restart, `liftedAt` is the time when the node ran again, which can be long before the step ends.
+    // A fault can stop having an effect before it is lifted. For example, a restarted node may be running again long
+    // before the step ends. `liftedAt` is then that earlier time.
     return { liftedAt, endedAt: Math.max(liftedAt, liftingStartedAt) };
   }
 
@@ -401,7 +406,8 @@ export class Nemesis {
     if (provesAfterRecovery) await round.recovery.promise.catch(() => undefined);
 
     const collectEvidence = (): Promise<Evidence> => {
-      // Network probes would disturb a recovery that is being measured, or a later round.
+      // Network probes would disturb the measurement of a recovery, or a later round. They are harmless while this
+      // round is still in progress, and in the gap between its recovery and the next round.
       const isBetweenRounds = provesAfterRecovery && round === this.#currentRound;
       const areProbesHarmless = !isLastInRound || isBetweenRounds;
       return fault.heal({ shouldProbe: this.#mayProbe(execution) && areProbesHarmless });
@@ -474,7 +480,10 @@ export class Nemesis {
     return this.#currentRound;
   }
 
-  /** Waits until the step may begin. Returns the step with the actual leader in place of the planned leader. */
+  /**
+   * Waits until the step may begin, and returns the step to run. A step that is aimed at the leader is redirected to
+   * the node that is the leader now.
+   */
   async #beginStep<Step extends ScheduledStep>(
     round: Round,
     plannedStep: Step,
@@ -493,7 +502,7 @@ export class Nemesis {
     return actualLeader === null ? plannedStep : (swapInActualLeader(plannedStep, actualLeader) as Step);
   }
 
-  /** Waits for the start time of a first step that has no plan, and then until every workload is ready for a round. */
+  /** Waits until every workload is ready for a round. If the first step has no plan, its delay `at` passes first. */
   async #prepareRound(firstStep: ScheduledStep, plan: StepTimingPlan | undefined): Promise<void> {
     if (plan === undefined) await this.lab.time.wait(firstStep.at, this.signal);
     for (const workload of this.#workloads) await workload.prepareRound?.();
@@ -510,6 +519,7 @@ export class Nemesis {
     if (round.unfinishedStepCount > 0) return false;
 
     const recoveryTask = this.#trackTask(this.#runRecovery(round));
+    // `round.recovery.promise` now settles when the recovery task does.
     round.recovery.resolve(recoveryTask);
     return true;
   }

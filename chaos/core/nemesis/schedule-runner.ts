@@ -13,7 +13,7 @@ import type { Chapter, Schedule, ScheduledStep } from './schedule.ts';
 const ABORT_CHECK_INTERVAL_MS = 250;
 /**
  * How long the effects of a fault last after the fault has ended. If two faults are closer than this, their effects
- * cannot be told apart. The lab then neither probes the network nor measures times for them.
+ * cannot be told apart, so the nemesis does not measure them.
  */
 const AFTERMATH_MS = 3_000;
 
@@ -78,8 +78,7 @@ function planChapters(nemesis: Nemesis, schedule: Schedule): readonly ChapterWit
   for (const chapter of schedule.chapters ?? []) {
     const steps = schedule.steps.filter((step) => step.chapter === chapter.name);
     const skipReason = chapter.skipped ?? nemesis.findUnsupportedReason(steps) ?? undefined;
-    // A chapter without steps is left out. Such a chapter results from shrinking, which removes steps from a failed
-    // schedule.
+    // A chapter may have no steps left after a failed schedule has been minimised. Such a chapter is left out.
     if (steps.length === 0 && skipReason === undefined) continue;
     plannedChapters.push({ chapter: { ...chapter, skipped: skipReason }, steps });
   }
@@ -129,7 +128,7 @@ class RoundRunner {
     };
     if (step.do !== 'fault') return this.#nemesis.perform(step, plan);
 
-    // Although `heal` is called at once, the fault first lasts for its planned duration.
+    // `heal` can be called at once, because the nemesis lifts the fault only after the wait that `#startHold` defines.
     return this.#nemesis.inject(step, plan).then((fault) => fault.heal());
   }
 
@@ -147,9 +146,13 @@ class RoundRunner {
   }
 
   /**
-   * Marks the step as begun, and returns the function that keeps ("holds") its fault in effect. That function waits
-   * until a fraction of the planned duration `holdMs` has passed, by default all of it. It then waits for the end of
-   * the steps that are planned to lie within this step.
+   * Marks the step as begun, and returns a function `hold` that the nemesis awaits while it keeps the fault in effect.
+   * `hold()` waits for two things:
+   *
+   * - The step's planned duration (`holdMs`) has passed.
+   * - The steps that are nested within this step have ended.
+   *
+   * To act partway through a fault, the nemesis passes a fraction: `hold(0.5)` waits for half of the duration.
    */
   #startHold(step: ScheduledStep, begunAt: number): FaultHold {
     this.#stepStarts.get(step)?.resolve();

@@ -1,9 +1,11 @@
 /**
  * Defines a schedule, which describes a run as plain data: which faults are injected, when and for how long, and which
- * claims the system must satisfy. A scenario creates a schedule from a seed. The schedule is stored next to the history
- * of the run, so that the lab can replay it, or shrink it to the fewest steps that still fail.
+ * claims the system must satisfy. A scenario creates a schedule from a seed. The lab (this fault injection tool) stores
+ * the schedule, so that it can repeat the run, or find the fewest steps that still fail.
  *
  * The steps are grouped into rounds. After each round, the lab waits until the system has recovered.
+ *
+ * Several scenarios may run one after another on the same cluster. Each of them is then a chapter of the schedule.
  */
 import { z } from 'zod';
 import { FaultSpec, MAX_NODES } from '../fault-spec.ts';
@@ -24,13 +26,13 @@ const COMMON_STEP_FIELDS = {
   round: z.int().min(1).optional(),
   /** The name of the chapter that the step belongs to. */
   chapter: Name.optional(),
-  /** When the step begins, in ms since its round began on a healthy system. */
+  /** When the step begins, in ms since the start of its round. */
   at: DurationMs,
   /** How long the step lasts. */
   holdMs: DurationMs,
   /**
-   * Set if the step refers to the leader. The actual leader is not known in advance, so the step is planned as if this
-   * node were the leader. When the step begins, `swapInActualLeader` corrects the node names in the step.
+   * Set if the step targets the system's leader, which is not known in advance. The step is planned with this node name
+   * as a placeholder for the leader. When the step begins, `swapInActualLeader` corrects the names.
    */
   leader: z.string().max(100).optional(),
 };
@@ -52,7 +54,6 @@ export type ScheduledStep = z.infer<typeof ScheduledStep>;
 export type ScheduledFault = Extract<ScheduledStep, { readonly do: 'fault' }>;
 export type ScheduledAction = Extract<ScheduledStep, { readonly do: 'action' }>;
 
-/** A chapter is one of several scenarios that run one after another on the same cluster. */
 export const Chapter = z.strictObject({
   name: Name,
   /** The description of the scenario. */

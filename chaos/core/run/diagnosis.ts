@@ -125,8 +125,8 @@ export class DiagnosisBuilder {
       if (time >= this.#firstFaultAt) {
         if (!patternsBeforeFault.has(toMessagePattern(text))) countMessage(newGroups, text, time);
       } else if (patternsBeforeFault.size < MAX_PATTERNS) {
-        // If runs share a cluster, the log also contains the lines of earlier runs, which have negative times. Their
-        // errors must not count as normal messages.
+        // A negative time means that the line is from an earlier run on the same cluster. An error from that run must
+        // still be reported if it recurs.
         const isErrorOfEarlierRun = time < 0 && ERROR_WORDS.test(text);
         if (!isErrorOfEarlierRun) patternsBeforeFault.add(toMessagePattern(text));
       }

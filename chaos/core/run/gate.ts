@@ -87,8 +87,8 @@ interface GateDependencies {
 }
 
 /**
- * Runs the gate and writes its results.json. If the container engine disappears after the first run, the gate stops
- * and still writes that file. Any other error that a run throws reaches the caller.
+ * Runs the gate and writes its results.json. If the container engine stops responding after at least one run has
+ * finished, the gate ends early and still writes that file. Any other error reaches the caller.
  */
 export async function runGate(options: GateOptions, dependencies: GateDependencies): Promise<CompletedGate> {
   const runner = new GateRunner(options, dependencies);
@@ -194,8 +194,8 @@ class GateRunner {
         const shouldContinue = await this.#runWithFollowUps(plannedRun, plannedRuns.slice(index + 1));
         if (!shouldContinue) return;
       } catch (error) {
-        // The loss of the container engine is not thrown if earlier runs have results, so that those results are
-        // reported.
+        // If the container engine has disappeared, the error is swallowed, so that the results of earlier runs are
+        // still reported.
         if (this.#attempts.length === 0) throw error;
         const environment = await target.describeEnvironment(backend);
         this.#isEngineLost = hasLostEngine({ backend, environment });

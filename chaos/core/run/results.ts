@@ -2,7 +2,8 @@
  * Defines the schemas of the result files of a chaos run: results.json, evidence.json and schedule.json. The lab uses
  * these schemas both to write and to read the files, and refuses a file that has another format version.
  *
- * The target is the system under test. Its gate is the set of scenarios that it must pass, and has a results.json too.
+ * The target is the system under test. A gate runs all scenarios that the target must pass, and writes a results.json
+ * of its own. A checker tests one property of a run.
  * Several scenarios may share a cluster in one run, and each of them is then called a chapter.
  *
  * Times within a run, such as `at`, `from` and `to`, are in ms since the run began.
@@ -218,8 +219,8 @@ export type RunPlan = z.infer<typeof RunPlan>;
 export const GATE_FORMAT_VERSION = 1;
 
 /**
- * The checkers that are known to fail in a scenario (`breaks`), and the verdict that the run has for the gate. That
- * verdict is `pass` if exactly these checkers failed.
+ * Describes a scenario that is expected to fail. `breaks` names the checkers that must fail. `verdict` is `pass` if
+ * exactly those checkers failed.
  */
 const KnownFailures = z.strictObject({
   breaks: z.array(z.string().max(100)).max(100).readonly(),
@@ -350,7 +351,7 @@ export interface CompletedGate {
   readonly attempts: readonly GateAttempt[];
   /** How many scenarios the gate set out to run. It runs fewer if it stops early. */
   readonly plannedCount: number;
-  /** The target's texts. Its `properties` are the ids of the promises, or the checkers, that the report lists. */
+  /** `properties` names what the report lists. Each item is the id of a promise or the name of a checker. */
   readonly target: TargetTexts & { readonly properties: readonly string[] };
   /**
    * The checkers of all the gate's scenarios, including the scenarios that did not run. A promise counts as kept only

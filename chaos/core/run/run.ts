@@ -62,9 +62,7 @@ export interface RunOptions {
   readonly strictTiming?: boolean;
   /** Receives every operation that is added to the history. */
   readonly onOperation?: (op: Op) => void;
-  /**
-   * What the cluster must be ready for besides the scenario's steps, usually the faults that `runCustomSteps` injects.
-   */
+  /** Tells the cluster what to prepare for besides the scenario's steps, such as the faults of `runCustomSteps`. */
   readonly preparation?: Preparation;
   /**
    * Runs in place of the scenario's steps, and uses the nemesis (the fault injector) directly. Any fault that is still
@@ -284,7 +282,7 @@ class ScenarioRunner {
 
   /** @throws ScenarioUnsupportedError if the cluster does not support a step, or a fault that the caller may inject */
   #assertSupported(nemesis: Nemesis, injector: Injector, schedule: Schedule): void {
-    // A schedule with chapters combines several scenarios, and skips the unsupported ones instead of failing.
+    // A schedule may combine several scenarios, called chapters. It then skips the unsupported ones instead of failing.
     if (schedule.chapters === undefined) nemesis.assertSupported(schedule.steps);
 
     const additionalFaults = this.#options.preparation?.faults ?? [];
@@ -312,7 +310,7 @@ class ScenarioRunner {
     }
   }
 
-  /** Writes schedule.json. A setting that contains a secret is replaced completely. */
+  /** Writes schedule.json. If a setting contains a secret, its whole value is redacted. */
   #writeRunPlan(schedule: Schedule): void {
     const replacesWholeStrings = true;
     const redactSettings = <Part extends Pick<Schedule, 'settings'>>(part: Part): Part => ({

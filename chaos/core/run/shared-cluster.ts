@@ -1,7 +1,7 @@
 /**
  * Lets several runs use the same cluster, one after another, which saves the time to start a cluster for each run. Each
- * run still gets its own verdict. After a run that did not pass, the cluster is removed, because its state could make
- * the next run fail. The cluster is also replaced if one of its nodes has exited between two runs.
+ * run still gets its own verdict. By default, the cluster is removed after a run that did not pass, because its state
+ * could make the next run fail. The cluster is also replaced if one of its nodes has exited between two runs.
  */
 import type { Death } from '../cluster.ts';
 import type { OpenedTarget, OpenOptions, Target } from '../target.ts';
@@ -14,7 +14,7 @@ interface CachedCluster {
   /** Only runs with the same key may use this cluster. */
   readonly key: string;
   readonly openedTarget: OpenedTarget;
-  /** The secrets that the target identified while it started the cluster. Later runs must redact them too. */
+  /** The secrets, such as passwords, that were found while the cluster started. Later runs must redact them too. */
   readonly secrets: Secrets;
 }
 

@@ -1,7 +1,12 @@
 /**
- * Computes the verdict of a run from its findings, and the verdict of a gate (a series of runs) from its runs. An error
- * of the lab takes precedence over a violated claim, and a violated claim takes precedence over a missing proof. A run
- * passes only if it has none of these.
+ * Computes the verdict of a run from its findings, and the verdict of a gate (a series of runs) from its runs. The main
+ * verdicts of a run are, in order of precedence:
+ *
+ * - `error`: the lab itself has failed.
+ * - `fail`: a checker has found a violation.
+ * - `unsupported`: the scenario cannot run in this set-up.
+ * - `inconclusive`: a checker could not decide, or a fault is not proven to have worked.
+ * - `pass`: none of the above applies.
  */
 import type { CheckerResult } from '../checker.ts';
 import type { Verdict } from '../verdict.ts';
@@ -14,7 +19,7 @@ export interface RunFindings {
   readonly checks: readonly CheckerResult[];
   /** The evidence that each fault took effect and was gone afterwards. */
   readonly proofs: readonly Proof[];
-  /** The reasons why the run ended early for which the system under test is not to blame. */
+  /** The reasons why the run ended early. Failures of the system under test are not listed here. */
   readonly aborts: readonly Abort[];
   /** The resources that the clean-up could not remove. */
   readonly leftovers: readonly string[];
@@ -90,7 +95,7 @@ export function listUnprovenReasons({
 }
 
 /**
- * Returns the verdict that a run has for a gate. A gate may declare that certain checkers are known to fail in a
+ * Adjusts the verdict of a run for known failures. A gate may declare that certain checkers are known to fail in a
  * scenario. The run then passes only if exactly those checkers failed.
  *
  * @param knownFailures the names of the checkers that are known to fail
@@ -132,10 +137,12 @@ export function computeGateVerdict({
 }: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
   const scenarioVerdicts: Verdict[] = [];
   for (const run of runs) {
+    // A later run has replaced this one.
     if (run.isRepeated === true) continue;
 
-    // If checkers are known to fail in this run, the verdict that takes them into account applies.
+    // `run.known` holds the result of `applyKnownFailures`, if the run has known failures.
     const runVerdict = run.known?.verdict ?? run.verdict;
+    // One run may cover several scenarios.
     for (const { name, isSkipped } of listRunScenarios(run)) {
       const skipVerdict = allowedSkips.includes(name) ? 'unsupported' : 'inconclusive';
       scenarioVerdicts.push(isSkipped ? skipVerdict : runVerdict);

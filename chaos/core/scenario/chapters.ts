@@ -1,8 +1,10 @@
 /**
  * Combines several scenarios into one scenario, in which they run one after another as "chapters". The chapters share a
  * cluster and a history. The cluster is therefore started only once, and later chapters run on state that earlier
- * chapters have left. A chapter's own claims are checked only during that chapter, whereas all other checkers evaluate
- * the whole history.
+ * chapters have left.
+ *
+ * A scenario's claims are the extra properties that it wants checked. They are checked only during its own chapter. All
+ * other checks cover the whole history.
  */
 import { crc32 } from 'node:zlib';
 import type { Exceptions } from '../history/properties.ts';

@@ -9,14 +9,17 @@ import type { ScheduledAction, ScheduledFault, Schedule, ScheduledStep } from '.
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
 /**
- * The input of `defineScenario`. It may also set the `claims` to check, and the `exceptions`, which name the checkers
- * that are switched off. `isRandom` marks a scenario of random faults.
+ * The input of `defineScenario`. It inherits three optional fields:
+ *
+ * - `claims`: What the system must satisfy.
+ * - `exceptions`: The checks that are switched off.
+ * - `isRandom`: Marks a scenario of random faults.
  */
 export interface ScenarioDefinition extends Partial<RunProperties>, Pick<Scenario, 'isRandom'> {
   readonly name: string;
   /** Describes what the scenario does and what result is expected. */
   readonly description: string;
-  /** The values of the settings that the system under test declares in `TargetSchema.settings`. */
+  /** The values of the settings that are specific to the system under test. */
   readonly settings?: Schedule['settings'];
   /** Returns the steps for one repetition of the scenario, in any order. */
   readonly planSteps: (context: PlanContext) => readonly PlannedStep[];

@@ -5,7 +5,7 @@
  * fault or an action, and whose value selects the nodes. The other keys are the verb's options and the step's timing.
  */
 import { z } from 'zod';
-import { describeUnknownKeys, Duration } from '../util/files.ts';
+import { describeKeyProblem, Duration } from '../util/files.ts';
 import type { Layout } from './scenario.ts';
 import type { PlanContext, PlannedStep } from './definition.ts';
 import { findSelectorProblem, resolveSelector, NodeSelector } from './selectors.ts';
@@ -15,9 +15,8 @@ const DEFAULT_AFTER_MS = 2_000;
 /** A duration without a unit is in ms. A small number, as in `for: 6`, is refused because it probably means seconds. */
 const MIN_UNITLESS_DURATION_MS = 100;
 /**
- * The longest time over which the repetitions of a step may be spread, which is one hour. The selector `each` repeats
- * all of them for every node, and a cluster has at most 20 nodes. A step thus spans at most 20 hours, and fits into a
- * schedule, which is limited to one day.
+ * The limit of one hour for a step's `times` × `every`. It keeps a schedule within its maximum length of one day, even
+ * if the selector `each` repeats the step for all nodes of the largest cluster (20 nodes).
  */
 const MAX_REPETITION_SPAN_MS = 3_600_000;
 /** How many characters of an invalid step's keys an error message quotes. */
@@ -65,7 +64,7 @@ export function createFileStepSchema(verbs: ReadonlyMap<string, Verb>, layout: L
       return z.NEVER;
     }
 
-    const result = createVerbStepSchema(verbName, verb).safeParse(rawStep, { error: describeUnknownKeys });
+    const result = createVerbStepSchema(verbName, verb).safeParse(rawStep, { error: describeKeyProblem });
     if (!result.success) {
       for (const issue of result.error.issues) context.addIssue({ ...issue });
       return z.NEVER;
@@ -95,7 +94,8 @@ export function planFileSteps(steps: readonly FileStep[], context: PlanContext):
   for (const step of steps) {
     const firstStartMs = step.at ?? step.after ?? DEFAULT_AFTER_MS;
     const intervalMs = step.every ?? 0;
-    // There is one selection of nodes for each repetition. The selector `each` gives one per node each time.
+    // Each selection of nodes becomes one planned step. Most selectors resolve to one selection, but the selector
+    // `each` resolves to one selection per node.
     const selections = Array.from({ length: step.times }, () =>
       resolveSelector(step.selector, context),
     ).flat();

@@ -1,7 +1,8 @@
 /**
- * Reads a scenario from a file in YAML or JSON. The file lists the steps to run and the claims that the target (the
- * system under test) must satisfy. The target determines which steps, claims and settings are valid, so the schema of
- * the file is built for each target.
+ * Reads a scenario from a file in YAML or JSON. The file lists the steps to run, and the claims to check. A claim is a
+ * guarantee of the target (the system under test), such as "no write is lost". Checkers verify the claims.
+ *
+ * The target determines which steps, claims and settings are valid, so the schema of the file is built for each target.
  *
  * @see docs/reference/scenarios.md
  */
@@ -38,7 +39,7 @@ export interface ScenarioFile
   readonly source?: string;
 }
 
-/** The text of a scenario file, or an object with the same fields. Only an object may have an empty list of steps. */
+/** The text of a scenario file, or an object with the same fields. */
 export type ScenarioSource = string | Readonly<Record<string, unknown>>;
 
 /** The reason that is recorded for a claim that a file withdraws with `false`. */
@@ -61,6 +62,7 @@ export function readScenarioFile(
 ): ScenarioFile {
   const layout = target.createLayout(nodeCount);
   const isText = typeof source === 'string';
+  // A file needs at least one step. A scenario that is given as an object may have none.
   const minSteps = isText ? 1 : 0;
   const schema = createFileSchema(target, createStepListSchema(target, layout, minSteps));
 

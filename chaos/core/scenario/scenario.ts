@@ -54,8 +54,8 @@ export interface Layout {
   /** The nodes of each service, by the name of the service. */
   readonly services: ReadonlyMap<string, readonly string[]>;
   /**
-   * The nodes that other nodes connect to but clients do not, such as a database. The more services depend on a node,
-   * the earlier it appears in the list.
+   * The nodes that only other nodes connect to, such as a database. The nodes with the most dependent services come
+   * first.
    */
   readonly dependencies?: readonly string[];
   /** The role names of all ports, such as `http`. */

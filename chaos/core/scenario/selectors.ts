@@ -10,8 +10,8 @@ import type { PlanContext } from './definition.ts';
 import type { Layout } from './scenario.ts';
 
 /**
- * The roles that select servers by their position, with the arguments for `slice`. The run's random seed determines the
- * order of the servers, so such a role means the same nodes in all steps.
+ * The roles that select servers by their position in `context.nodes`, with the arguments for `slice`. That list is
+ * shuffled once per run, so such a role means the same nodes in all steps.
  */
 const POSITION_ROLES: ReadonlyMap<string, readonly [start: number, end?: number]> = new Map([
   ['first', [0, 1]],
@@ -23,6 +23,7 @@ const POSITION_ROLES: ReadonlyMap<string, readonly [start: number, end?: number]
  * The roles that depend on which node leads when the step begins. Both `minority` and `majority` include the leader.
  */
 const LEADER_DEPENDENT_ROLES = ['leader', 'follower', 'minority', 'majority'];
+// `one` is a random server, `all` is all nodes at once, and `each` repeats the step for every server.
 const ROLES = [...LEADER_DEPENDENT_ROLES, 'one', 'all', 'each', ...POSITION_ROLES.keys()];
 
 const SelectorName = z.string().min(1).max(100);
@@ -37,8 +38,8 @@ export type NodeSelector = z.infer<typeof NodeSelector>;
 export interface NodeSelection {
   readonly nodes: readonly string[];
   /**
-   * Steps are planned before the leader is known. If the selection depends on the leader, it is planned as if this node
-   * were the leader. When the step begins, the names of this node and of the actual leader are swapped in the step.
+   * The placeholder for the leader, if the selection depends on the leader. The real leader is unknown while steps are
+   * planned. When the step begins, the placeholder's name and the real leader's name are swapped in the step's nodes.
    */
   readonly leader?: string;
 }

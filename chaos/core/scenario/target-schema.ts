@@ -22,13 +22,15 @@ export interface TargetSchema {
   /** The schemas of additional fields in a scenario file. The workloads read the values from `Schedule.settings`. */
   readonly settings?: z.ZodRawShape;
   /**
-   * Returns whether this operation only monitors the nodes, so that a workload may record it before the first step.
-   * Default: no operation counts as monitoring.
+   * Returns whether this operation only monitors the nodes. By default, no operation counts as monitoring.
    *
-   * The command `verify` uses this to check a stored run which claims that its scenario was unsupported. Such a run has
-   * executed no step, so its workloads must have recorded nothing but monitoring.
+   * The command `verify` uses this for runs that were skipped as unsupported. The history of such a run may contain
+   * monitoring, but no other operations of a workload.
    */
   isMonitoring?(op: Op): boolean;
-  /** Returns why the target cannot run these steps together in one round, or null if it can. */
+  /**
+   * Returns why the target cannot run these steps in one round, or null if it can. A round is a group of steps that is
+   * followed by a wait for the system to recover.
+   */
   findProblem?(steps: readonly ScheduledStep[]): string | null;
 }

@@ -27,7 +27,7 @@ export function collectVerbs(target: Pick<TargetSchema, 'faults' | 'workloads'>)
 
 /** Creates the verb for a kind of fault that declares no verbs. The verb's options are the fields of the fault. */
 function createDefaultVerb(kind: FaultKind): Verb {
-  // The field `nodes` is not an option, because a step selects its nodes in the value of the verb.
+  // The field `nodes` is not an option, because a step names its nodes directly after the verb, as in `freeze: leader`.
   const { nodes: nodesSchema, ...optionSchemas } = getSpecFields(kind);
   const takesNodes = nodesSchema !== undefined;
 

@@ -4,7 +4,7 @@
  *
  * A variant is a kind of fault with fixed options (./variants.ts). Each batch uses only a random subset of the
  * variants, called a swarm, so that no variant can always hide the effect of another. Within the swarm, the generator
- * prefers what it has tried least. The second fault of a round begins at a critical moment that the first one causes.
+ * prefers what it has tried least. The second fault of a round begins at a critical moment, such as an election.
  *
  * This folder contains the parts that all searches for failures share. Read ./reproducer.ts next for what happens after
  * a search has found a failure.
@@ -135,9 +135,8 @@ export class FaultGenerator {
   }
 
   /**
-   * Converts faults to the steps of a scenario file. The lab may have removed the first fault of a round while it
-   * shrank a failing schedule. The times are therefore shifted, so that the earliest remaining fault of each round
-   * begins after `CALM_MS`.
+   * Converts faults to the steps of a scenario file. The times are shifted so that each round's earliest fault begins
+   * after `CALM_MS`. That matters if the lab has removed a round's first fault in order to simplify a failing schedule.
    */
   toSteps(faults: readonly GeneratedFault[]): readonly StepFields[] {
     return faults.map((fault) => {

@@ -37,8 +37,8 @@ export function generateRandomSteps(
 ): readonly PlannedStep[] {
   const generator = new FaultGenerator(kinds, { purpose: 'random', peerPorts });
   const stepSchema = createFileStepSchema(collectVerbs({ faults: kinds, workloads: [] }), context.layout);
-  // Turns generated faults into steps by way of the scenario file format. Leaves out the first step that the cluster
-  // does not support, and all later steps.
+  // Converts generated faults into steps, as if they had been read from a scenario file. The result ends before the
+  // first step that the cluster does not support.
   const planSupportedSteps = (faults: readonly GeneratedFault[]): readonly PlannedStep[] => {
     try {
       const fileSteps = generator.toSteps(faults).map((step) => stepSchema.parse(step));
@@ -62,7 +62,7 @@ export function generateRandomSteps(
     const batch = generator.generateRounds(choices, generatedFaults, context.random);
     generatedFaults.push(...batch);
 
-    // Each round has exactly one fault that begins while no other fault is active (`calm`).
+    // The first fault of a round is marked `calm`, because it begins while no other fault is active.
     const firstFaults = batch.filter(({ moment }) => moment === 'calm');
     for (const fault of firstFaults) {
       // `at` is the fault's start within its round, and `holdMs` is its duration. The last fault of the run is
@@ -92,11 +92,11 @@ export function generateRandomSteps(
 }
 
 /**
- * Lists the choices whose effect the lab can prove. Partitions with a shape, such as a ring, are left out unless the
- * replicas are likely to talk to each other.
+ * Lists the choices whose effect the lab can prove.
  *
- * A partition is proven only if it drops packets that the nodes send. A shape cuts only the links between replicas, and
- * stateless replicas in front of a database never use those links.
+ * A partition is proven only if it drops packets. A shaped partition, such as a ring, cuts only the links between
+ * replicas. So shapes are left out unless the replicas are likely to talk to each other. Stateless replicas in front of
+ * a database, for example, never do.
  */
 function listProvableChoices(
   generator: FaultGenerator,

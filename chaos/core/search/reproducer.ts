@@ -21,7 +21,7 @@ export interface Failure<Step, Attempt> {
   readonly seed: number;
   /** The latest run of these steps in which the checker failed. */
   readonly attempt: Attempt;
-  /** How often the steps were repeated after shrinking (`of`), and how many of those runs failed (`failed`). */
+  /** The result of repeating the steps. For example, `{ failed: 4, of: 5 }` means that 4 of 5 runs failed. */
   readonly repeated: { readonly failed: number; readonly of: number };
 }
 

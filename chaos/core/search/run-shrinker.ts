@@ -45,9 +45,9 @@ export async function shrinkRun(
 ): Promise<ShrinkResult> {
   const { failedCheckers, maxRuns, reportProgress, signal } = options;
   const originalSchedule = createRunSchedule(options);
-  // The reproducer, which does the shrinking, tracks a single checker by its name. It therefore gets a combined name,
-  // and that "checker" fails only if all the original checkers fail.
-  const checker = failedCheckers.join(' and ');
+  // `FailureReproducer` does the shrinking, but can track only one checker. So the failed checkers are presented to it
+  // as one checker, named for example "a and b", which fails if all of them fail.
+  const combinedChecker = failedCheckers.join(' and ');
 
   const runs: Run[] = [];
   const runSteps = async (steps: readonly ScheduledStep[]): Promise<Attempt> => {
@@ -58,17 +58,21 @@ export async function shrinkRun(
 
     const { results } = completedRun;
     const isSameFailure = failedCheckers.every((name) => listFailedCheckers(results).includes(name));
-    return { verdict: results.verdict, failedCheckers: isSameFailure ? [checker] : [], run: completedRun };
+    return {
+      verdict: results.verdict,
+      failedCheckers: isSameFailure ? [combinedChecker] : [],
+      run: completedRun,
+    };
   };
 
   const describe = (steps: readonly ScheduledStep[]): string => `${steps.length} steps`;
-  // This command does not repeat the smallest schedule to see how reliably it fails, so all counts of repeats are 0.
+  // The reproducer can repeat a schedule to see how reliably it fails. `repeats: 0` turns that off.
   const reproducer = new FailureReproducer({ repeats: 0, runAttempt: runSteps, describe, reportProgress });
   const originalFailure: Failure<ScheduledStep, Attempt> = {
-    checker,
+    checker: combinedChecker,
     steps: originalSchedule.steps,
     seed: originalSchedule.seed,
-    attempt: { verdict: 'fail', failedCheckers: [checker], run: null },
+    attempt: { verdict: 'fail', failedCheckers: [combinedChecker], run: null },
     repeated: { failed: 0, of: 0 },
   };
 

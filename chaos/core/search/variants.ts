@@ -25,9 +25,11 @@ interface Variant {
 /** A variant for `explore` and the scenario `random`. Its fault must not destroy data that was flushed to disk. */
 export interface ExploreVariant extends Variant {
   /**
-   * The roles, such as `leader`, that the variant hits in a system with three or more replicas. In addition, the
-   * variant hits each node that is not such a replica, one at a time. If the value is `dependencies` instead of a list,
-   * the variant hits only the nodes that other nodes connect to, such as a database.
+   * The nodes that the variant hits.
+   *
+   * - A list of roles, such as `['leader']`, selects among the replicas of a group of three or more. Nodes outside such
+   *   a group are hit one at a time.
+   * - `'dependencies'` selects only the nodes that other nodes connect to, such as a database.
    */
   readonly victims: readonly string[] | 'dependencies';
   /**
@@ -35,11 +37,11 @@ export interface ExploreVariant extends Variant {
    */
   readonly needsReplicas?: boolean;
   /**
-   * Restricts the variant to one of the two searches. Default: both searches use it.
+   * Restricts the variant to one of the two searches. Default: both searches use it. The choice depends on when the lab
+   * can prove that the fault took effect.
    *
-   * - Use `explore` if the fault can be proven only under a certain kind of traffic, because `random` must prove that
-   *   every fault took effect.
-   * - Use `random` if a second fault would spoil the proof, because `explore` may overlap any two variants.
+   * - Use `explore` if the proof needs a certain kind of traffic. `random` requires a proof for every fault.
+   * - Use `random` if a simultaneous fault would spoil the proof. `explore` may overlap any two variants.
    */
   readonly only?: 'explore' | 'random';
 }

@@ -94,7 +94,7 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
     throw createError([{ offset: 0, message: (error as Error).message }]);
   }
 
-  const result = schema.safeParse(value, { error: describeUnknownKeys });
+  const result = schema.safeParse(value, { error: describeKeyProblem });
   if (result.success) return result.data;
 
   // A misspelt key is reported both as an unknown key and as a missing key. The unknown key is the more useful
@@ -111,7 +111,7 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
  * @throws BadFileError if the value does not match the schema
  */
 export function parseValue<T>(value: unknown, schema: z.ZodType<T>, origin: string): T {
-  const result = schema.safeParse(value, { error: describeUnknownKeys });
+  const result = schema.safeParse(value, { error: describeKeyProblem });
   if (result.success) return result.data;
 
   const lines = result.error.issues.map((issue) => `${origin}: ${describeIssue(issue)}`);
@@ -130,16 +130,33 @@ function describeIssue({ path, message }: z.core.$ZodIssue): string {
 }
 
 /**
- * Serves as zod's `error` option. For an unknown key, it returns a message that lists the valid keys. For any other
- * issue, it returns undefined, so that zod uses its default message.
+ * Serves as zod's `error` option. It describes a missing key, and for an unknown key it lists the valid keys. For any
+ * other issue, it returns undefined, so that zod uses its default message.
  */
-export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefined {
+export function describeKeyProblem(issue: z.core.$ZodRawIssue): string | undefined {
+  const isMissing = issue.code === 'invalid_type' && issue.input === undefined;
+  if (isMissing) return describeMissingKey(issue.expected, issue.inst);
+
   // `issue.inst` is the schema that has reported the issue.
   if (issue.code !== 'unrecognized_keys' || !(issue.inst instanceof z.ZodObject)) return undefined;
 
   const unknownKeys = issue.keys.map((key) => JSON.stringify(key)).join(', ');
   const validKeys = Object.keys(issue.inst.shape).join(', ');
   return `Unrecognized ${issue.keys.length === 1 ? 'key' : 'keys'}: ${unknownKeys}. The valid keys are ${validKeys}`;
+}
+
+/** Describes a missing key with the type of its value, and with the range and the meaning if its schema has them. */
+function describeMissingKey(expectedType: string, schema: unknown): string {
+  let advice = `Add it with a value of the type ${expectedType}`;
+
+  if (schema instanceof z.ZodNumber) {
+    const { minValue, maxValue } = schema;
+    const hasUpperLimit = maxValue !== null && maxValue < Number.MAX_SAFE_INTEGER;
+    if (Number.isFinite(minValue) && hasUpperLimit) advice += `, from ${minValue} to ${maxValue}`;
+  }
+  if (schema instanceof z.ZodType && schema.description !== undefined)
+    advice += `. Meaning: ${schema.description}`;
+  return `this key is required, but missing. ${advice}`;
 }
 
 /**

@@ -3,8 +3,7 @@
  * repeat a secret in a log or in a response.
  *
  * Secrets are recognised in two ways. The values of settings with names such as `password` are registered, and are then
- * hidden wherever they appear. In addition, any text is hidden that has the position of a secret in a URL, an HTTP
- * header or a command-line option.
+ * hidden wherever they appear. Other secrets are recognised by their context, as in `--password SECRET`.
  */
 
 export const REDACTED = '[redacted]';
@@ -38,8 +37,8 @@ const AUTH_SCHEME_PREFIX = /^(Bearer|Basic) +/i;
  */
 const TRIVIAL_VALUE = /^(.{0,3}|true|false|none)$/i;
 /**
- * The lab truncates long responses, possibly in the middle of a secret. It therefore hides every substring of this
- * length that occurs in a secret. These substrings are called fragments. A shorter secret is hidden only as a whole.
+ * The lab truncates long responses, possibly in the middle of a secret. It therefore also hides fragments of secrets,
+ * which are their substrings of this length. A shorter secret is hidden only as a whole.
  */
 const FRAGMENT_LENGTH = 8;
 /** Matches the keys and values that the lab's own clients write, which are never secret. */
@@ -64,9 +63,9 @@ export class Secrets {
   readonly #publicNames: readonly string[];
 
   /**
-   * @param publicNames names that the files of a run always show, such as the names of nodes. If a password equals such
-   *   a name, hiding the name everywhere would reveal the password. A public name is therefore hidden only in the
-   *   position of a secret, or as part of a longer secret.
+   * @param publicNames names that the files of a run always show, such as the names of nodes. Suppose that a node and
+   *   its password are both `redis`. Hiding the node's name would reveal the password. A public name is therefore
+   *   hidden only in a context such as `password=redis`, or as part of a longer secret.
    */
   constructor(publicNames: readonly string[] = []) {
     this.#publicNames = publicNames;
@@ -201,7 +200,7 @@ export class Secrets {
   }
 }
 
-/** Finds the ranges of the text that have the position of a secret, such as the password in a URL. */
+/** Finds the ranges of the text whose context marks them as secret, such as the password in a URL. */
 function findSecretsByContext(text: string): readonly Span[] {
   const matches = SECRET_CONTEXT_PATTERNS.flatMap((pattern) => [...text.matchAll(pattern)]);
   const firstGroupRanges = matches.map((match) => match.indices?.[1]).filter((range) => range !== undefined);

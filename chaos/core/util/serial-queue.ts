@@ -1,6 +1,6 @@
 /**
  * Runs asynchronous tasks one at a time, in the order in which they were submitted. A task starts when the previous
- * task has ended, even if that task failed. The lab uses this queue for changes that must not overlap.
+ * task has ended, even if that task failed.
  */
 export class SerialQueue {
   /** Resolves when the most recently submitted task has ended. It never rejects. */

@@ -106,7 +106,7 @@ interface LibraryBugDefinition {
 
 function defineLibraryBug(definition: LibraryBugDefinition): Bug {
   const { app, serverPackage, versions, gitHubPath, newestPackages } = definition;
-  // The text is split at the space and at the `@`. An `@` at the very start would belong to a scoped package's name.
+  // Splits `ioredis@5.3.0 5.3.1` at the `@` and at the space. The lookbehind keeps the leading `@` of a scoped name.
   const [packageName, buggyVersion, fixedVersion] = versions.split(/(?<=.)@| /);
   const formatPackage = (version = 'latest'): string => `${packageName}@${version}`;
   const packagesByVersion: Readonly<Record<BugVersion, string>> = {

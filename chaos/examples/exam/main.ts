@@ -1,6 +1,6 @@
 /**
- * Implements `npm run exam`, which measures whether the lab's `sweep` command finds the real bugs listed in ./bugs.ts.
- * A sweep injects a fault at each message, flush and service of a system, and writes a test for each failure it finds.
+ * Implements `npm run exam`, which measures whether the chaos tool's `sweep` command finds the real bugs in ./bugs.ts.
+ * A sweep injects faults into a system at many different points, and writes a test for each failure that it finds.
  *
  * The exam sweeps the buggy version of each library or server. A bug counts as found if the generated test passes on
  * the fixed version, and fails on the buggy version in at least four of five runs.
@@ -19,7 +19,7 @@ const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const TEST_RUN_COUNT = 5;
 const MIN_FAILED_TEST_RUNS = 4;
 const EXIT_CODE_INTERRUPTED = 130;
-/** Matches the output of a test that has failed because of the bug, and not because of an error in the lab. */
+/** Matches the output of a test that has failed because of the bug, and not because of an error in the chaos tool. */
 const VIOLATION_MESSAGE = / is violated: |the run has ended: fail/;
 
 /** The result for one bug. */

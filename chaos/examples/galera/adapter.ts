@@ -15,9 +15,8 @@ export const adapter = {
     return row?.['v'] ?? null;
   },
 
-  // Returning false would mean that the write certainly had no effect. No error of Galera guarantees that: a node that
-  // loses its majority also reports errors for writes that the other nodes commit. So every error is thrown, which the
-  // lab records as an unknown outcome.
+  // This never returns false, which would mean that the write certainly had no effect. A Galera node can report an
+  // error for a write that the other nodes commit. So every error is thrown, and the lab records an unknown outcome.
   write: async (call, value) => {
     const sql = 'INSERT INTO lab VALUES (?, ?) ON DUPLICATE KEY UPDATE v = VALUE(v)';
     await query(call, sql, [call.key, value]);

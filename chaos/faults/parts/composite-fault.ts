@@ -10,9 +10,9 @@ import { waitForAll } from '../../core/util/promises.ts';
 /**
  * Creates a fault for each of the named nodes, and combines these faults into a single fault.
  *
- * @param names The names of the nodes to affect. The schemas of the faults guarantee at least one name.
- * @param nodes All nodes of the cluster, or any other objects with a name, such as disks.
- * @throws RangeError if none of the nodes has one of the names.
+ * @param names The names of the nodes to affect. There must be at least one.
+ * @param nodes All nodes of the cluster. Other objects with a name, such as disks, work too.
+ * @throws RangeError if no name matches a node.
  */
 export function createFaultPerNode<T extends { readonly name: string }>(
   names: readonly string[],

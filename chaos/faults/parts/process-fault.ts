@@ -35,9 +35,8 @@ export interface ProcessSteps {
 }
 
 /**
- * How often and for how long the lab checks whether a healed node is back. On an overloaded machine, a restarted node
- * has taken over 10 s to accept a new connection. The generous limit hides no slow recovery: this wait only proves that
- * the fault is gone, and the run's checkers separately evaluate how long clients had to wait.
+ * How often and for how long the lab checks whether a healed node is back. The limit is generous, because a restart has
+ * taken over 10 s on an overloaded machine. The run's checkers judge separately whether the recovery was fast enough.
  */
 const RECOVERY_POLL_OPTIONS = { everyMs: 50, budgetMs: 30_000 };
 
@@ -65,8 +64,7 @@ function createSingleNodeFault(node: ClusterNode, steps: ProcessSteps, time: Tim
   const { name } = node;
   // `inject` replaces this placeholder with the real status.
   let statusBefore: ProcessStatus = { state: 'stopped', incarnation: null };
-  // The time since which the node has been running again, or null until `lift` has succeeded. Keeping it ensures that
-  // the node is healed only once per injection.
+  // When the node began to run again, or null while the fault lasts. It prevents the node from being healed twice.
   let runningSince: number | null = null;
 
   // `lift` only makes the node run again. `heal`, below, also waits until the node is back, and returns the evidence.

@@ -72,8 +72,8 @@ export class StepFault implements Fault {
   async heal(): Promise<Evidence> {
     await this.lift();
 
-    // A node needs some time to notice that a fault is gone. For example, libfaketime (which shifts clocks) reads its
-    // configuration only once a second, and a store must retry a write to find that its disk has room again.
+    // A node needs some time to notice that a fault is gone. For example, it must retry a write to find that its disk
+    // has room again.
     let latestChecks: readonly EvidenceCheck[] = [];
     await poll(
       async () => {

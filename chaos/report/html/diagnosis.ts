@@ -25,7 +25,7 @@ const LEFT_MARGIN = 1;
 const TOP_MARGIN = 8;
 /** The distance from the top of a box to the baseline of its label. */
 const LABEL_BASELINE = 21;
-/** The length of the horizontal segment with which an arrow ends. It must match the `h8` in the arrow's path. */
+/** The length of the horizontal segment at the end of an arrow. `renderArrow` repeats it as the SVG command `h8`. */
 const ARROW_TIP_LENGTH = 8;
 /** Longer node names are shortened to their last characters. */
 const MAX_NAME_LENGTH = 18;
@@ -92,7 +92,10 @@ function renderMessageList(messages: Diagnosis['failedCalls']): Markup {
   </ul>`;
 }
 
-/** Renders a box for each node and an arrow for each connection. Those that a fault has affected are highlighted. */
+/**
+ * Renders a box for each node and an arrow for each connection. The CSS class `hit` highlights the boxes and arrows
+ * that a fault has affected.
+ */
 function renderDiagram(diagnosis: Diagnosis): Markup {
   const columns = assignColumns(diagnosis);
   const positions = computeBoxPositions(columns);

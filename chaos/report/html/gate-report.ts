@@ -44,8 +44,7 @@ export function renderGateReport(gate: CompletedGate): string {
 }
 
 function renderTableSection({ title, note, header, rows }: ReportTable, translations: Translations): Markup {
-  // Some columns show the status of one tested property each, and have a style of their own. Only their headers have an
-  // explanation, which is how they are recognised here.
+  // A column whose header has an explanation shows a tested property. Such columns get the CSS class `property`.
   const columnClasses = header.map((cell) => (cell.explanation === undefined ? '' : 'property'));
   const headerCells = header.map((cell, column) =>
     renderHeaderCell(cell, columnClasses[column] ?? '', translations),
@@ -88,7 +87,7 @@ function renderBodyCell(cell: TableCell, columnClass: string, translations: Tran
   let content = renderTranslated(cell.text, translations);
   if (cell.run !== undefined) {
     const runDirectory = encodeURIComponent(path.basename(cell.run.directory));
-    // A chapter is the part of a run's report that belongs to one of several scenarios.
+    // If the run covers several scenarios, its report has a chapter for each. The link then points to that chapter.
     const anchor = cell.chapter === undefined ? '' : `#${cell.chapter}`;
     content = html`<a href="${runDirectory}/report.html${anchor}">${content}</a>`;
   }

@@ -42,7 +42,10 @@ const HTML_ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** Matches all control characters except tab and line feed, and the characters that change the direction of text. */
+/**
+ * Matches the unsafe characters. The first class means "a control character, but not a tab or a line feed". The second
+ * class has the characters that change the direction of text.
+ */
 const UNSAFE_CHARACTERS = /[^\P{Cc}\t\n]|[\u202a-\u202e\u2066-\u2069]/gu;
 
 /** Escapes the special characters of HTML, and replaces unsafe characters with the Unicode replacement character. */

@@ -1,7 +1,7 @@
 /**
- * The types for writing an adapter. An adapter is a user's module that reads and writes keys in the system under test,
- * so that the lab's built-in clients can generate load and check the data. The package aethel-chaos exports these
- * types.
+ * The types for writing an adapter. An adapter is a user's module that reads and writes keys in the system under test.
+ * The lab (this fault-injection tool) uses it to generate load and to check the data. The package aethel-chaos exports
+ * these types.
  */
 
 /** The context of one operation on one node. */

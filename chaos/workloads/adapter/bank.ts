@@ -54,6 +54,7 @@ export function checkLinearizableBank(observations: Observations): Finding {
   if (searchResult.status !== 'impossible') return createBankFinding(operations, []);
 
   const { f: kind, node, invokedAt } = searchResult.blockingOperation;
+  // `value` is the state at the end of the longest valid order.
   const balances = searchResult.value ?? '';
   const message =
     `no sequential order of the operations explains the result of the ${kind} request on ` +
@@ -102,7 +103,7 @@ export function searchBankLinearization<T extends BankOperation>(
 
       const raisedBalance = (balances[index] ?? 0) + 1;
       const contradictsRead = reads.some((read) => (getReadBalances(read)[index] ?? 0) < raisedBalance);
-      // A transfer with an unknown outcome can wait until a read needs it.
+      // A transfer with an unknown outcome may never have happened, so it is tried only if a read may come next.
       const canWait = transfer.outcome === 'info' && reads.length === 0;
       if (contradictsRead || canWait) return;
 

@@ -37,7 +37,7 @@ export interface ServerNode extends AdapterNode {
 }
 
 export interface AdapterClientsDependencies {
-  /** The parts of the target file that concern the clients. */
+  /** The settings for the clients, from the file that describes the system under test (the target). */
   readonly target: {
     readonly adapter: Adapter | null;
     /** `every` is the mean time between two requests of a client, and `timeout` is a request's limit, both in ms. */
@@ -64,7 +64,7 @@ const REGISTER_KEYS = ['register-a', 'register-b', 'register-c'];
  * overlap on a fast node.
  */
 const CONCURRENT_CLIENTS = 3;
-/** The rounds of concurrent requests are this many times as far apart as the requests of a single client. */
+/** Concurrent clients send their requests in rounds. The time between two rounds is `clients.every` times this. */
 const ROUND_INTERVAL_FACTOR = 2;
 const READ_PROBABILITY = 0.4;
 const CAS_PROBABILITY = 0.35;
@@ -85,7 +85,7 @@ const MAX_SAMPLED_VALUES = 2_000;
  * busy machine serves slowly.
  */
 const FINAL_READ_TIMEOUT_MS = 10_000;
-/** This many requests before the first fault suffice to show how a node normally responds. */
+/** A node's baseline is this many requests from before the first fault. It shows how the node normally responds. */
 const BASELINE_REQUEST_COUNT = 5;
 /** Longer values and errors are truncated before they are recorded. */
 const MAX_VALUE_LENGTH = 1_000;
@@ -111,11 +111,11 @@ export class AdapterClients {
   readonly #recentValuesByRegister = new Map<string, readonly string[]>();
   /** For each node, its last few `add` or `probe` operations before the first fault. */
   readonly #baselineByNode = new Map<string, readonly AdapterOperation[]>();
-  /** For each kind of operation that was tried, when its latest success was invoked, or -1 if it never succeeded. */
+  /** For each kind of operation that was tried, the start time of its latest success, or -1 if it never succeeded. */
   readonly #lastSuccessAtByKind = new Map<AdapterOperation['f'], number>();
   /**
-   * For each node, the latest time at which a fault may have made it lose the values of its registers. The time is
-   * Infinity while a fault is announced but not yet in the history, so that no read counts as later than the fault.
+   * For each node, the latest time at which a fault may have damaged its registers. The clients read a register after
+   * this time before they write it again. `expectFault` sets the time to Infinity, which allows only reads.
    */
   readonly #lastFaultAtByNode = new Map<string, number>();
   /** For each pair of a node and a register, when the latest successful read was invoked. */
@@ -124,7 +124,7 @@ export class AdapterClients {
   #lastHealedAt: number | null = null;
   /** The last node that has acknowledged a write or passed a probe. */
   #lastWorkingNode: ServerNode | undefined;
-  /** The latest error of any request. The initial text applies if all requests are refused without an error. */
+  /** The latest error of any request. A plain refusal has no error message, so the initial text describes that case. */
   #lastError = 'all requests are refused';
   #clientLoops: readonly Promise<void>[] = [];
   #isRunning = false;
@@ -142,7 +142,7 @@ export class AdapterClients {
       const isHealed = op.value.phase === 'lifted';
       if (isHealed) this.#lastHealedAt = Math.max(this.#lastHealedAt ?? 0, op.time);
 
-      // Once a fault is healed, any damage can spread to every node.
+      // An active fault affects only its own nodes. Once it is healed, they can replicate their damage to every node.
       const affectedNodes = isHealed ? servers.map((server) => server.name) : op.value.nodes;
       for (const nodeName of affectedNodes) this.#lastFaultAtByNode.set(nodeName, history.now());
     });
@@ -165,6 +165,7 @@ export class AdapterClients {
         this.#runConcurrentClients(node, (key) => this.#sendRegisterOperation(node, adapter, key)),
       ];
       if (hasBank) {
+        // The bank's clients ignore the register that each round chooses. They use one account per node instead.
         const account = `account-${index + 1}`;
         loops.push(this.#runConcurrentClients(node, () => this.#sendBankOperation(node, adapter, account)));
       }
@@ -208,7 +209,7 @@ export class AdapterClients {
         this.#hasWrittenFirstValue = await adapter.write(call, 'v0');
         if (!this.#hasWrittenFirstValue) return null;
       }
-      // As in every update, the new value is the key's own name.
+      // The second value is the key's own name, as in the clients' updates.
       await adapter.write(call, 'key-0').catch(() => false);
       return adapter.read(call);
     };
@@ -230,8 +231,8 @@ export class AdapterClients {
   }
 
   /**
-   * Announces a fault on these nodes. A node may restart before the fault appears in the history, and a write could
-   * then hide a value that the node has lost. So until the fault appears, the clients only read the node's registers.
+   * Call this method before a fault is injected into these nodes. The clients then stop writing to the nodes' registers
+   * until the fault appears in the history. Otherwise, a write could hide that a restarted node has lost a value.
    */
   expectFault(nodeNames: readonly string[]): void {
     this.#lastHealedAt ??= -Infinity;
@@ -251,6 +252,7 @@ export class AdapterClients {
    */
   async readFinalState(node: ServerNode, adapter: Adapter, deadline: AbortSignal): Promise<Readback> {
     const listKeys = async (call: AdapterCall) => adapter.list?.(call);
+    // Listing the keys concerns no particular key, so the call's key is empty.
     const listing = await this.#callAdapter(node, '', listKeys, FINAL_READ_TIMEOUT_MS).catch(() => []);
     const { presentKeys, keysToRead } = this.#planFinalReads(new Set(listing));
     const missingKeys: string[] = [];
@@ -327,8 +329,9 @@ export class AdapterClients {
   }
 
   /**
-   * Decides which keys the final reads can skip. A key that was added and that the node has listed counts as present,
-   * except for an evenly spaced sample. An updated key is always read, because a listing does not show values.
+   * Decides which keys the final reads can skip. An added key counts as present if the node has listed it, and only an
+   * evenly spaced sample of these keys is read. An updated key is always read, because a listing does not show whether
+   * the key has its old or its new value.
    */
   #planFinalReads(listedKeys: ReadonlySet<string>): { presentKeys: string[]; keysToRead: string[] } {
     const sampleInterval = Math.ceil(this.#finalWrites.length / MAX_SAMPLED_VALUES);
@@ -383,7 +386,7 @@ export class AdapterClients {
 
     const sendAndMeasure = async (key: string): Promise<number> => {
       const maxDelayMs = Math.min(previousRoundMs, target.clients.every);
-      // The result is negative half of the time, and then the request starts immediately.
+      // The delay lies between -maxDelayMs and +maxDelayMs. With a negative delay, the request starts immediately.
       const delayMs = (2 * random() - 1) * maxDelayMs;
       if (delayMs >= 1) await delay(delayMs);
 
@@ -451,7 +454,7 @@ export class AdapterClients {
     const { random } = this.#dependencies;
     const recentValues = this.#recentValuesByRegister.get(key) ?? [];
     const randomChoice = random();
-    // A compare-and-swap expects either the oldest remembered value, which is outdated, or the newest.
+    // `recentValues` begins with the newest value, so its last entry is the most outdated.
     const expectedValue = random() < OUTDATED_CAS_PROBABILITY ? recentValues.at(-1) : recentValues.at(0);
     const value = `v${this.#generateId()}`;
     const compareAndSwap = adapter.cas?.bind(adapter);
@@ -514,7 +517,10 @@ export class AdapterClients {
     );
   }
 
-  /** Sends the health probe. Once faults have begun, it succeeds only with a status class that was seen before them. */
+  /**
+   * Sends the health probe. Once faults have begun, the probe fails unless its class of status, such as `2xx`, also
+   * occurred in a baseline.
+   */
   #sendProbe(node: ServerNode): Promise<AdapterOperation> {
     return this.#performOperation(node, { f: 'probe', key: '', value: null }, async (call) => {
       const statusClass = (await this.#dependencies.sendProbe?.(call)) ?? null;

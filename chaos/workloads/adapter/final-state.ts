@@ -26,7 +26,7 @@ interface WritePresence {
   readonly missingNodes: readonly string[];
 }
 
-/** The last acknowledged write of a register for which no node has returned an acceptable value. */
+/** A register for which no node has returned an acceptable final value. `write` is its last acknowledged write. */
 interface UnconfirmedRegisterWrite {
   readonly write: AdapterOperation;
   /** False if some node did not respond, because that node might have an acceptable value. */
@@ -68,15 +68,17 @@ export function checkNoLostWrites(observations: Observations): Finding {
     { acknowledged: acknowledgedCount, lost: lostKeys.length + lostRegisters.length },
   );
 
-  // A write is unconfirmed if no node has returned it. If it is lost, the finding has already failed. Otherwise some
-  // node did not respond, and it is unknown whether the write has survived.
+  // A write is unconfirmed if no node has returned it. Unless the write is known to be lost, some node did not respond,
+  // so the check cannot tell whether the write has survived.
   const unconfirmedKeys = acknowledgedWrites.filter(({ presentNodeCount }) => presentNodeCount === 0);
   const unconfirmedCount = unconfirmedKeys.length + unconfirmedRegisterWrites.length;
+
   const lastHealedAt = observations.lastHealedAt ?? Infinity;
   const hasUpdateBeforeLastHeal = acknowledgedWrites.some(
     // The field `f` of an operation is its kind.
     ({ write }) => write.f === 'update' && write.endedAt < lastHealedAt,
   );
+
   // `requireCoverage` turns a pass into `unknown` if one of the conditions is false, and then reports its message.
   return requireCoverage(
     finding,
@@ -152,6 +154,7 @@ export function checkConvergence(observations: Observations): Finding {
   );
   const readbacksWithoutRegisters = readbacks.filter((readback) => readback.registers === null);
   const unreadCount = partlyReadKeys.length + readbacksWithoutRegisters.length;
+  // Without any readback, no write has been checked.
   const checkedCount = nodeCount === 0 ? 0 : acknowledgedCount;
   return requireCoverage(
     finding,
@@ -180,7 +183,8 @@ function findKeyDivergence(
       node,
     };
 
-  // No node has the written value. The nodes still agree if they all have no value, or all have the same wrong value.
+  // No node has the written value. The nodes still agree if they all have no value, or all have the same wrong value. A
+  // readback's `wrong` maps each key with a wrong value to the hash of that value.
   const findWrongValueHash = (nodeName: string): string | undefined =>
     readbacks.find((readback) => readback.node === nodeName)?.wrong?.[key];
   const differingNode = missingNodes.find(

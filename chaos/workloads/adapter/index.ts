@@ -18,8 +18,8 @@ import type { Observations } from './observations.ts';
 import { checkLinearizableRegisters, checkMonotonicReads, checkNoStaleReads } from './registers.ts';
 
 /**
- * The lanes (strips in the report's timeline) that show the outcomes of each node's calls. The other kinds of call have
- * no lane, because some of them fail by design, such as a compare-and-swap that expects an outdated value.
+ * A lane is a strip in the report's timeline that shows the outcomes of a node's calls. Only these kinds of call have
+ * one. Other kinds may fail by design, such as a compare-and-swap that expects an outdated value.
  */
 export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(createOutcomeLane);
 
@@ -72,8 +72,8 @@ interface ReadCheckerDefinition {
   readonly claim: string;
   readonly check: (observations: Observations) => Finding;
   /**
-   * If the clients have tried one of these kinds of operation, a pass requires its success after the last fault. An
-   * operation stores its kind in the field `f`.
+   * The kinds of operation that the check relies on (`f` is an operation's kind). The checker passes only if each kind
+   * that the clients used has also succeeded after the last fault.
    */
   readonly requiredKinds: readonly AdapterOperation['f'][];
 }

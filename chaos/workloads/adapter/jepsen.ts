@@ -1,10 +1,11 @@
 /**
- * Converts the operations of the lab's built-in clients into histories that the checkers of Jepsen (a testing library
- * for distributed systems) can read. Each of Jepsen's checkers expects the history of one workload:
+ * Converts the operations of the lab's built-in clients into histories that Jepsen can check. Jepsen is a testing
+ * library for distributed systems. Each of its checkers expects the history of one workload:
  *
- * - `registers` has :read, :write and :cas operations with [key value] tuples, for jepsen.independent.
- * - A workload such as `register-a` has the same operations for that key alone and without tuples, for the model
- *   cas-register of Knossos, which is Jepsen's checker for linearizability.
+ * - `registers` has :read, :write and :cas (compare-and-set) operations with [key value] tuples, for
+ *   jepsen.independent.
+ * - Each register also gets a workload of its own, such as `register-a`, with plain values instead of tuples. This is
+ *   the form for Knossos, Jepsen's linearizability checker.
  * - `set` has :add operations with integers and one final :read, for jepsen.checker/set.
  * - `bank` has :transfer operations and :read operations of all balances, for jepsen.tests.bank.
  *
@@ -95,9 +96,11 @@ function createSetCalls(
 }
 
 /**
- * Creates the set's final read from the readbacks, which are the data that each node returned at the end of the run.
- * The read returns every key that any node has. It fails if an acknowledged key might be on a node that did not
- * respond. Returns null if there are no readbacks.
+ * Creates the set's final read from the readbacks. A readback is the data that one node returned at the end of the run.
+ * Returns null if there are no readbacks.
+ *
+ * The read returns every key that any node has. It is marked as failed if an acknowledged key was not found and some
+ * node did not respond, because that node might have the key.
  */
 function createFinalRead(
   additions: readonly AdapterOperation[],

@@ -113,6 +113,7 @@ export function searchRegisterLinearization<Operation extends RegisterOperation>
     return writesToTry.map((write) => [write, write.value]);
   };
 
+  // Without a failed compare-and-swap, unobserved writes explain nothing, and are left out.
   const relevantOperations = operations.some(isFailedCas)
     ? operations
     : operations.filter((operation) => !isUnobservedWrite(operation));
@@ -191,7 +192,7 @@ export function searchLinearization<Operation extends TimedOperation>(
 }
 
 function formatStateKey({ value, nextIndex, pendingIndexes }: SearchState): string {
-  // The prefix distinguishes the empty string from null.
+  // The `=` distinguishes the empty string from null.
   const valueKey = value === null ? '' : `=${value}`;
   return `${nextIndex} ${pendingIndexes.join()} ${valueKey}`;
 }

@@ -1,6 +1,8 @@
 /**
- * Collects the operations of the lab's built-in clients from a run's history. The checkers for these clients compare
- * operations with each other, so they cannot work incrementally. Instead, they share one collector, and evaluate its
+ * Collects the operations of the chaos lab's built-in clients from a run's history, which is the log of everything that
+ * happened in the run.
+ *
+ * The checkers for these clients need all operations at once. They therefore share one collector, and evaluate its
  * observations at the end of the run.
  */
 import type { AdapterOperation, Readback } from './operations.ts';
@@ -22,10 +24,14 @@ export interface Observations {
   readonly lastHealedAt: number | null;
 }
 
-/** Creates the `begin` function of a checker that calls `check` once, with the observations of the whole run. */
+/**
+ * Adapts `check` to the `Checker` interface, and returns the checker's `begin` function. `check` is called once, with
+ * the observations of the whole run.
+ */
 export function deferCheck(check: (observations: Observations) => Finding): Checker['begin'] {
   return (_nodes, getSharedState) => {
-    // The shared collector receives the history's entries, so the checker's own `add` has nothing to do.
+    // `getSharedState` gives every checker the same collector. The lab passes the history's entries directly to that
+    // collector, so the checker's own `add` has nothing to do.
     const collector = getSharedState(ObservationCollector);
     return { add: () => undefined, evaluate: () => check(collector) };
   };
@@ -35,16 +41,18 @@ class ObservationCollector implements Observations {
   readonly readbacks: Readback[] = [];
   readonly measurements: InferOp<typeof LAB_EVENTS.measured>['value'][] = [];
   lastHealedAt: number | null = null;
+  /** Pairs the history's entries for the start and the end of each call. */
   readonly #tracker = new CallTracker();
   readonly #operations: AdapterOperation[] = [];
 
-  /** Read this property only at the end of the run, because it gives all open calls an unknown outcome. */
+  /** Read this property only at the end of the run. Reading it ends all unfinished calls with an unknown outcome. */
   get operations(): readonly AdapterOperation[] {
     const unfinishedCalls = this.#tracker.close();
     for (const call of unfinishedCalls) this.#addCall(call);
     return this.#operations;
   }
 
+  /** Takes the next entry of the history. */
   add(op: Op): void {
     const completedCall = this.#tracker.add(op);
     if (completedCall !== null) this.#addCall(completedCall);
@@ -57,7 +65,7 @@ class ObservationCollector implements Observations {
     if (isFaultHealed) this.lastHealedAt = Math.max(this.lastHealedAt ?? 0, op.time);
   }
 
-  /** Ignores the calls of other workloads. */
+  /** Stores the call if a built-in client has made it, and ignores any other call. */
   #addCall(call: Call): void {
     const operation = toAdapterOperation(call);
     if (operation !== null) this.#operations.push(operation);

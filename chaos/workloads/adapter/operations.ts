@@ -59,13 +59,13 @@ const CALL_TYPES = OPERATION_KINDS.map((kind) => ({
 }));
 
 /**
- * The data that one node returned at the end of a run. `shown` and `missing` cover the keys of all `add` and `update`
- * operations. A key is in neither list if the node did not respond to its read.
+ * The result of reading all data back from one node at the end of a run. Each key of an `add` or `update` operation is
+ * listed in `shown` or in `missing`, unless the node did not respond to the read of that key.
  */
 const ReadbackData = z.strictObject({
-  /** The keys that have the value that was written. */
+  /** The keys for which the node returned the value that was written. */
   shown: KeyList,
-  /** The keys that have no value, or another value than the one that was written. */
+  /** The keys for which the node returned no value, or a different value. */
   missing: KeyList,
   /** For each key in `missing` that has another value, a hash of that value. */
   wrong: z.record(Text, Text).optional(),

@@ -1,9 +1,12 @@
 /**
- * The checkers of the registers, which are a few keys that the lab's built-in clients (./clients.ts) concurrently read,
- * write and compare-and-swap (`cas`). Every written value is unique, so each read identifies the write that it has
- * seen, which is called its source. A checker reports a violation only if the operations' times leave no doubt.
+ * Checks the operations on registers. A register is a key that the chaos lab's clients (./clients.ts) concurrently
+ * read, write and compare-and-swap (`cas`).
  *
- * An operation's outcome is `ok` (acknowledged), `fail` (it certainly had no effect) or `info` (its effect is unknown).
+ * Every written value is unique, so the value of a read identifies one write. That write is the read's *source*. A
+ * checker reports a violation only if the operations' times leave no doubt.
+ *
+ * An operation's field `f` is its kind, such as `read`, `write` or `cas`. Its outcome is `ok` (acknowledged), `fail`
+ * (it certainly had no effect) or `info` (its effect is unknown).
  */
 import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { CoverageCondition, Finding, Violation } from '../../core/checker.ts';
@@ -24,11 +27,11 @@ interface RegisterHistory {
   readonly reads: readonly AdapterOperation[];
   /** All writes and compare-and-swaps, whatever their outcome. */
   readonly writes: readonly AdapterOperation[];
-  /** The write of each value. Writes with an unknown outcome are adjusted by `resolveUnknownOutcome`. */
+  /** For each value, the operation that wrote it. */
   readonly sourceByValue: ReadonlyMap<string | null, AdapterOperation>;
 }
 
-/** A read that has returned, or may have returned, an older value than an earlier read on the same node. */
+/** A read that may have returned an older value than an earlier read on the same node. */
 interface ReadRegression {
   readonly read: AdapterOperation;
   readonly message: string;
@@ -36,7 +39,10 @@ interface ReadRegression {
   readonly isCertain: boolean;
 }
 
-/** Checks that the operations on each register are linearizable. ./linearizability.ts explains what that means. */
+/**
+ * Checks that each register is linearizable: its operations fit one sequential order, in which each operation takes
+ * effect at some moment between its start and its end.
+ */
 export function checkLinearizableRegisters(observations: Observations): Finding {
   const registers = groupByRegister(observations);
   const searches = registers.map(({ key, operations }) => ({
@@ -62,7 +68,6 @@ export function checkLinearizableRegisters(observations: Observations): Finding 
 
   const operationCount = registers.reduce((sum, register) => sum + register.operations.length, 0);
   const hasOverlap = registers.some((register) => hasOverlappingWrite(register.operations));
-  // The field `f` of an operation is its kind, such as `read`, `write` or `cas`.
   const usesCas = registers.some((register) => register.writes.some((write) => write.f === 'cas'));
   // `requireCoverage` turns a pass into `unknown` if one of the conditions is false, and then reports its message.
   return requireCoverage(
@@ -99,9 +104,10 @@ function createOrderViolation(
 }
 
 /**
- * Checks the readbacks, which are the reads on each node at the end of the run. They cover the keys of the operations
- * `add` and `update`, which are not registers. These reads begin after all writes have ended, so every node must return
- * every acknowledged write.
+ * Lists the acknowledged writes that a node did not return at the end of the run.
+ *
+ * Besides the registers, the clients write ordinary keys with the operations `add` and `update`. After all writes have
+ * ended, the lab reads those keys from each node. The results are the `readbacks`.
  */
 function listStaleFinalReads({ operations, readbacks }: Observations): readonly Violation[] {
   const acknowledgedWrites = operations.filter(
@@ -138,7 +144,10 @@ function hasRefusedOutdatedCas({ writes, sourceByValue }: RegisterHistory): bool
   });
 }
 
-/** Checks that no read is stale. A read is stale if a newer write than its source was acknowledged before it began. */
+/**
+ * Checks that no read is stale. A read is stale if its value had been overwritten, and the overwrite had been
+ * acknowledged before the read began.
+ */
 export function checkNoStaleReads(observations: Observations): Finding {
   const registers = groupByRegister(observations);
   const violations = [...registers.flatMap(listStaleReads), ...listStaleFinalReads(observations)];
@@ -189,8 +198,8 @@ function canBeSourceOfRead(write: AdapterOperation, read: AdapterOperation): boo
 }
 
 /**
- * Checks that a node never returns an older value after a newer value. If some read can be neither confirmed nor
- * refuted, the verdict is `unknown` instead of `pass`.
+ * Checks that a node never returns an older value after a newer value. If the history leaves that open for some read,
+ * the verdict is `unknown` instead of `pass`.
  */
 export function checkMonotonicReads(observations: Observations): Finding {
   const registers = groupByRegister(observations);
@@ -217,9 +226,9 @@ export function checkMonotonicReads(observations: Observations): Finding {
 /**
  * Compares each read of one node with the reads that had ended before it began. A read regresses in two cases:
  *
- * 1. Its source ended before the source of an earlier read began.
- * 2. It returns a value that the node had returned before and had then replaced, as in the sequence A, B, A. Writes
- *    that overlap may take effect in either order, but not in both.
+ * - Case 1: The value A was written before the value B, but the node returns B and then A.
+ * - Case 2: The node returns A, then B, and then A again. This is wrong even if the two writes overlapped, because each
+ *   write takes effect only once.
  *
  * @param reads The reads of one node, ordered by start time.
  */
@@ -231,16 +240,17 @@ function listRegressions(
   const findUniqueSource = ({ value }: AdapterOperation): AdapterOperation | undefined =>
     writesByValue.get(value)?.length === 1 ? sourceByValue.get(value) : undefined;
 
-  // The loop at the end of this function visits the reads by start time. Before it checks a read with `findRegression`,
-  // it passes each read that had ended by then to `addEndedRead`, which summarises those reads in these four variables.
+  // The next four variables summarise the reads that ended before the current read began. `addEndedRead` updates them.
+
   /** For each value, the time at which the first read of that value ended. */
   const firstReadEndByValue = new Map<string | null, number>();
   /** Among the sources of the ended reads, the write that began last. */
   let newestSource: AdapterOperation | undefined;
   /** The read that ended last. */
   let lastRead: AdapterOperation | undefined;
-  /** The last read that returned another value than `lastRead`. */
+  /** The most recent read whose value differs from the value of `lastRead`. */
   let lastReadOfPreviousValue: AdapterOperation | undefined;
+
   const addEndedRead = (endedRead: AdapterOperation): void => {
     const source = findUniqueSource(endedRead);
     if (source !== undefined && source.invokedAt > (newestSource?.invokedAt ?? -Infinity))
@@ -271,12 +281,14 @@ function listRegressions(
     if (newestSource !== undefined && isCertainlyBefore(source, newestSource))
       return createCertainRegression(newestSource.value);
 
-    // Case 2: the sequence A, B, A needs a read of another value that began after this value had first been read.
+    // Case 2: look for the sequence A, B, A, in which `read` is the second A. The read of B must have begun after the
+    // first read of A had ended.
     const readOfOtherValue = lastRead?.value === read.value ? lastReadOfPreviousValue : lastRead;
     const firstReadEnd = firstReadEndByValue.get(read.value) ?? Infinity;
     if (readOfOtherValue === undefined || readOfOtherValue.invokedAt <= firstReadEnd) return null;
 
-    // Until a write has its response, an adapter or a proxy may send it again, which would restore its value.
+    // The sequence is legitimate if A was written twice. An adapter or a proxy may resend a write for as long as that
+    // write has no response.
     const writesOfValue = writesByValue.get(read.value) ?? [];
     const mayHaveBeenResent = writesOfValue.some(
       (write) => write.outcome === 'info' || write.endedAt >= readOfOtherValue.invokedAt,
@@ -323,8 +335,9 @@ function groupByRegister(observations: Observations): readonly RegisterHistory[]
 }
 
 /**
- * Treats a write with an unknown outcome as if it had succeeded at the end of the first read that saw its value. If no
- * read saw the value, the write ends at Infinity. Other writes are returned unchanged.
+ * Settles a write whose outcome is unknown. A read of its value proves that the write had succeeded by the end of that
+ * read. If no read saw the value, the write gets the end time Infinity, so that it never counts as earlier than another
+ * operation. Writes with a known outcome are returned unchanged.
  */
 function resolveUnknownOutcome(
   write: AdapterOperation,

@@ -1,9 +1,10 @@
 /**
- * The checkers for a user's own workloads and checks (see ./types.ts).
+ * The checkers for a user's own workloads and checks (see ./types.ts). There are two kinds:
  *
- * A workload may submit items, such as orders or jobs, and list them at the end of the run. The item checkers compare
- * that final list with the items that the system has accepted. A user's check has already run by the time the history
- * is evaluated, so its checker only reports the recorded result.
+ * - Item checkers. A workload may submit items, such as orders or jobs, and list them at the end of the run. These
+ *   checkers compare that final list with the items that the system has accepted.
+ * - Checkers for user checks. A user check is a function that the lab calls during the run. Its checker only reports
+ *   the result that was recorded in the run's history.
  *
  * @see Jepsen, total-queue in src/jepsen/checker.clj
  */
@@ -27,8 +28,8 @@ interface ItemRule {
    * Returns what is wrong with an item, or null if the item satisfies the claim.
    *
    * @param isAccepted Whether the call that submitted the item has succeeded.
-   * @param processedCounts One entry for each time that the item appears in the final list. The entry is the number of
-   *   times that the item was processed.
+   * @param processedCounts How often the item was processed, according to the final list. For example, `[1]` is a
+   *   normal item, `[]` is not listed, `[0]` is listed but unprocessed, and `[1, 1]` is listed twice.
    */
   readonly findProblem: (isAccepted: boolean, processedCounts: readonly number[]) => string | null;
 }
@@ -77,9 +78,8 @@ export const ITEM_CLAIM_SCHEMAS = {
 const NO_COUNT_CAVEAT =
   'list() returns no count in `processed`, so an item that was processed twice would go unnoticed';
 /**
- * The caveats that the report adds to a pass. A pass proves less if the final list does not say how often each item was
- * processed. Such a list has the format `ids` (only the items' ids) or `flags` (a boolean for each item). Each key
- * consists of a claim's name, a space and the list's format.
+ * The caveats that the report adds to a pass, by claim and list format. Two formats of the final list do not say how
+ * often an item was processed: `ids` has only the items' ids, and `flags` has a boolean for each item.
  */
 const PASS_CAVEATS: Readonly<Record<string, string>> = {
   'no-duplicates ids': NO_COUNT_CAVEAT,
@@ -96,8 +96,8 @@ export function createItemCheckers(claims: RunClaims): readonly Checker[] {
   return claimedRules.map(([name, rule]) => ({
     name,
     claim: rule.claim,
-    // The category `safety` means that one failure proves a bug. `all-processed` gets the weaker category `calls`,
-    // because a busy machine can delay the processing.
+    // In the category `safety`, one failure proves a bug. A failure of `all-processed` may only mean that a busy
+    // machine has delayed the processing, so it gets the less severe category named `calls`.
     category: name === 'all-processed' ? 'calls' : 'safety',
     begin: (_nodes, getSharedState) => {
       // The item checkers share one log. The lab passes the history directly to that log, so `add` has nothing to do.
@@ -124,7 +124,7 @@ export function createUserCheckChecker(name: string): Checker {
         const detail = hasPassed
           ? `passed on attempt ${attemptCount}`
           : `the check failed in all ${attemptCount} attempts`;
-        // `createFinding` derives the verdict from the violations. Its own detail text is replaced.
+        // `createFinding` only supplies the verdict here, so it gets an empty detail text.
         finding = { ...createFinding(violations, ''), detail };
       };
       return { add, evaluate: () => finding };
@@ -146,7 +146,7 @@ class ItemLog {
 
   add(op: Op): void {
     const call = this.#tracker.add(op);
-    // The field `f` is the call's name. No checker here reads the call's output, so the output is not kept.
+    // The field `f` is the call's name. The call's output is dropped, because no checker here needs it.
     if (isCustomCall(call) && call.f.endsWith('.submit')) this.#submitCalls.push({ ...call, output: null });
     if (!ITEMS_LISTED_EVENT.is(op)) return;
 

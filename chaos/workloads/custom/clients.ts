@@ -27,7 +27,7 @@ export interface CustomClientsOptions {
   readonly checkNames: readonly string[];
   /** Calls one of the user's functions. */
   readonly invoke: FunctionInvoker;
-  /** The properties that the run checks, by name. A claim may have a time limit, its budget. */
+  /** The claims, which are the properties that the run checks, by name. A claim may have a budget (a time limit). */
   readonly claims: RunClaims;
   /** How long the lab waits for every kind of call to succeed, before the first fault and after each recovery. */
   readonly successLimitMs: number;
@@ -314,7 +314,7 @@ export class CustomClients implements WorkloadClients {
 
   /** Returns the id of an accepted item that is missing or unprocessed in violation of a claim, or else null. */
   #findPendingItemId(acceptedCalls: readonly CallRecord[], items: ListedItems): string | null {
-    // These are the claims that waiting can still satisfy.
+    // Only a violation of these two claims can disappear by waiting.
     const claimNames = ['no-lost-items', 'all-processed'].filter((name) => name in this.#options.claims);
     const rules = claimNames.flatMap((name) => ITEM_RULES[name] ?? []);
     const itemsById = Map.groupBy(items, ([id]) => id);
@@ -458,8 +458,8 @@ function truncateValue(value: unknown): unknown {
 }
 
 /**
- * Returns how much a list reveals about the processing of its items: `ids` if it has only bare ids, `flags` if it has
- * booleans, and undefined if it has counts, which is the complete information.
+ * Returns the format in which a list reports the processing of its items: `ids` for bare ids, or `flags` for booleans.
+ * Returns undefined for counts, which are the default format.
  */
 function detectListFormat(items: z.infer<typeof ItemList>): 'ids' | 'flags' | undefined {
   const processedValues = items.flatMap((item) => (typeof item === 'string' ? [] : [item.processed]));

@@ -1,7 +1,8 @@
 /**
- * Validates the workloads, checks and faults that a user has defined (see ./types.ts), before a run starts. It sees
- * only their outline, in which each function is replaced by the text `function`, because the functions themselves may
- * be in another process.
+ * Validates the workloads, checks and faults that a user has defined (see ./types.ts), before a run starts.
+ *
+ * The user's functions may be in another process, so this file sees only an *outline*. That is a copy of the
+ * definitions in which each function is replaced by the text `function`.
  */
 import { z } from 'zod';
 import { listCheckers } from '../../core/run/history-evaluator.ts';
@@ -27,6 +28,7 @@ const MAX_CLIENTS = 1_000;
 const DEFAULT_CALL_INTERVAL_MS = 100;
 
 const FunctionPlaceholder = z.literal('function', 'must be a function');
+/** The name `submit` is reserved for the workload's function `submit`, which is described below. */
 const CallName = z
   .string()
   .regex(/^(?!submit$)[\w-]{1,40}$/, 'must be 1 to 40 letters, digits, _ or -, and must not be "submit"');
@@ -112,7 +114,7 @@ function requireUnusedNames(
   faultNames: readonly string[],
   target: TargetSchema,
 ): void {
-  // A run without any claims has only the checkers that are always active.
+  // A claim is a property that a scenario asks the lab to check. With no claims, this lists the permanent checkers.
   const permanentCheckers = listCheckers(target, { claims: {}, exceptions: {} });
   const usedCheckNames = [
     ...Object.keys(collectClaimSchemas(target)),

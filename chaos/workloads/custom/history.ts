@@ -35,8 +35,8 @@ export const ITEMS_LISTED_EVENT = defineEvent(
     /** Pairs of an item's id and how often the item was processed. A long list is split over several events. */
     items: z.array(z.tuple([ShortText, z.number()]).readonly()).readonly(),
     /**
-     * Set if the user's list did not state how often each item was processed. `ids` means that the list had only ids.
-     * `flags` means that it had a boolean for whether each item was processed.
+     * Set if the workload's list had no counts. `ids` means that it had only the items' ids. `flags` means that it had
+     * a boolean for whether each item was processed.
      */
     shows: z.enum(['ids', 'flags']).optional(),
     /** Set if the listing has failed, in which case `items` is empty. */

@@ -16,8 +16,8 @@ export interface Invocation {
   /** The keys that lead to the function within the extensions, such as `['checks', 'stock']`. */
   readonly path: readonly string[];
   /**
-   * The JSON fields of the function's argument. For a fault, `victim` is the name of the affected node, which the host
-   * replaces with a handle to that node.
+   * The JSON fields of the function's argument. For a fault, the field `victim` names the affected node. The function
+   * receives a handle to that node instead of the name.
    */
   readonly context: Readonly<Record<string, unknown>>;
 }
@@ -86,6 +86,7 @@ async function toInvocationResult(returnValue: unknown): Promise<InvocationResul
   if (returnValue === false) return { outcome: 'fail', error: 'the function returned false' };
 
   // `Object()` makes it safe to read properties of any value, including null and undefined.
+  // The function may have returned the result of a command, which has an exit code and an output.
   const { exitCode = 0, output } = Object(returnValue) as {
     readonly exitCode?: unknown;
     readonly output?: unknown;

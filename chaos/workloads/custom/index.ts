@@ -24,8 +24,8 @@ import type { FunctionInvoker, ExtensionsOutline } from './host.ts';
 import type { UserFunctions } from './module.ts';
 
 /**
- * The claim `calls-end` states that every call ends within a time limit, and this is its default. The value is a guess,
- * based on proxies such as nginx, which give up after 60 s.
+ * The default time limit of the claim `calls-end`, which states that every call ends in time. Proxies such as nginx
+ * also give up after 60 s.
  */
 const DEFAULT_CALL_LIMIT_MS = 60_000;
 /** How long the lab waits by default for every kind of call to succeed. The value is a guess. */
@@ -45,9 +45,9 @@ export function addUserExtensions(
   sources: readonly UserFunctions[],
   successLimitMs = DEFAULT_SUCCESS_LIMIT_MS,
 ): Pick<TargetSchema, 'workloads' | 'faults'> {
-  // Each of the user's checks becomes a claim, so its name must differ from all built-in claims. Some built-in claims
-  // belong to the workloads that this file adds. Adding those workloads without any checks makes their claims known to
-  // the validation.
+  // `parseDefinitions` rejects a user's check that is named like a claim of one of the target's workloads. This
+  // function adds workloads too (`custom`, which runs the user's code, and one that checks calls). They are first added
+  // without any user checks, so that their built-in claims also count as taken.
   const targetWithAllClaims = { ...target, ...addCustomWorkload(target, []) };
   const definitions = parseDefinitions(sources, targetWithAllClaims);
   const { workloads, checks: checkNames, faults: faultNames } = definitions;
@@ -135,7 +135,7 @@ function createDefaultClaims({ workloads, checks }: Definitions): RunClaims {
   const claims: Record<string, RunClaims[string]> = {};
   if (workloads.length > 0) claims['calls-end'] = DEFAULT_CALL_LIMIT_MS;
 
-  // Such a workload submits items to the system and lists them afterwards, so the lab can check each item.
+  // A workload "has items" if it submits items to the system and lists them afterwards.
   if (workloads.some((workload) => workload.hasItems)) {
     claims['no-lost-items'] = true;
     claims['no-duplicates'] = true;

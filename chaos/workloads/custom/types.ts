@@ -63,8 +63,8 @@ export type Item = string | { readonly id: string; readonly processed: boolean |
  * of the workloads.
  *
  * The check fails if it throws, or if it returns false, null, 0, an empty string, a `Response` with a status of 400 or
- * more, or the result of a failed `exec`. A failing check is retried for up to 20 s. A test or a scenario can change
- * that time with a claim that has the check's name.
+ * more, or the result of a failed `NodeHandle.exec`. A failing check is retried for up to 20 s. To change that time,
+ * list the check by its name in the `claims` of a test or a scenario.
  */
 export type Check = (context: Context & { readonly calls: readonly CallRecord[] }) => unknown;
 
@@ -111,13 +111,14 @@ export interface NodeHandle {
   /** The name of the node's service, such as `db`. A replica also has a number, as in `web-1`. */
   readonly name: string;
   /**
-   * Returns the address at which this machine can reach one of the node's TCP ports. The address stays the same when
-   * the node restarts, until the lab ends.
+   * Returns the address at which this machine can reach one of the node's TCP ports. The address survives restarts of
+   * the node. The exception is a target from a plug-in, where a restart may change the address.
    *
-   * Connections to this address are affected by faults on the link from `test` to the node. They are also affected by a
-   * partition of the node or by added latency, unless the node is one of several nodes that serve clients.
+   * These faults affect connections to the address:
    *
-   * If the target comes from a plug-in, the address is the node's own port instead, which a restart may change.
+   * - Faults on the link between the node and this machine, which steps call `test`.
+   * - A partition of the node, or added latency. These two have no effect if the node is one of several that serve
+   *   clients.
    *
    * @param role The name of the port. The default is the port for clients, or else the node's first port.
    * @example

@@ -1,14 +1,12 @@
 /**
- * Runs a cluster of our key-value nodes (the "lattice") in Docker containers. It starts the repository's own
- * docker-compose.yml under a project name that belongs to the chaos lab, and scales the service `node` to the requested
- * number of replicas.
+ * Runs a cluster of our key-value nodes (the "lattice") in Docker containers, for the lab, our fault injection tool. It
+ * starts the repository's docker-compose.yml under a separate project name, and scales the service `node` to the
+ * requested number of replicas.
  *
  * Three terms recur:
  * - The `bank` is the hardened set-up with an operator, tokens and TLS (../bank.ts).
  * - A guest is an added node with a different program or different settings.
  * - The `preparation` lists what the planned faults need from the start, such as adjustable clocks or virtual disks.
- *
- * This is the main file of the folder. Read ./node.ts next for a single container, and ./image.ts for the images.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -90,7 +88,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
 
   const apiToken = randomBytes(24).toString('base64url');
   const cluster = new ContainerCluster(engine, options, apiToken);
-  // An abandoned node creates and starts no further containers, which would escape the clean-up.
+  // After an abort, `abandon` stops each node from creating further containers, which the clean-up would miss.
   const abandonNodes = (): void => {
     for (const node of cluster.nodes) void node.abandon();
   };
@@ -129,7 +127,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   /** Creates one node at a time, so that each gets the next number. */
   readonly #creationQueue = new PQueue({ concurrency: 1 });
   readonly #detachedNodes: LatticeContainer[] = [];
-  /** The number of added nodes that were given a fixed state directory. */
+  /** The number of added nodes that were pinned, which means that they were given a fixed state directory. */
   #pinnedNewcomerCount = 0;
   #hasRemovedNodes = false;
   #cpuReader: Promise<CpuReader> | null = null;
@@ -157,7 +155,8 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
         'a scenario, so that the lab prepares the clocks before it starts the nodes'
       );
 
-    // These capabilities start processes that compete with a node for the CPU, and restart a node at another address.
+    // `startCpuHogs` starts processes that compete with a node for the CPU. `startElsewhere` restarts a node at another
+    // address.
     const needsOwnNodes = capability === 'startCpuHogs' || capability === 'startElsewhere';
     if (needsOwnNodes && this.isAdopted)
       return (
@@ -249,7 +248,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
   /** Stops the last node, and removes it from the cluster. */
   async shrink(): Promise<void> {
-    // `members` is the base class's mutable array behind `nodes`.
+    // `members` is the mutable array behind the read-only `nodes`.
     await this.members.at(-1)?.remove();
     this.members.pop();
     this.#hasRemovedNodes = true;

@@ -1,7 +1,7 @@
 /**
- * Reads the CPU times of nodes that run in containers. The container engine may run in a virtual machine, whose /proc
- * this process cannot read. An unprivileged helper container therefore shares the process namespace of the engine's
- * machine. The helper keeps one shell open and uses only shell built-ins, so taking a sample starts no process.
+ * Reads the CPU times of nodes that run in containers. Docker may run in a virtual machine, whose /proc this process
+ * cannot read. The times are therefore read by an unprivileged helper container, which can see all processes of the
+ * Docker host. The helper keeps one shell open and uses only shell built-ins, so taking a sample starts no process.
  */
 import { FAULTS_IMAGE, getRunLabels, openShell } from 'aethel-chaos/docker';
 import type { ContainerNodeContext } from 'aethel-chaos/docker';
@@ -10,8 +10,9 @@ import type { ClusterCpuTimes, CpuTimes } from '../cpu-times.ts';
 import type { LatticeContainer } from './node.ts';
 
 /**
- * For each process id in `$pids`, prints one line with the contents of the files `stat` and `schedstat`, or an empty
- * line if the process has ended. Each id is that of a container's init process, and the node is its first child.
+ * Prints one line for each id in `$pids`, which are the init processes of the containers. The script measures the first
+ * child of the init process, which is the node, or the init process itself if it has no child. The line has the
+ * contents of the files `stat` and `schedstat`, or is empty if the process has ended.
  */
 const PRINT_CPU_TIMES_SCRIPT = `for pid in $pids; do
   child=; read -r child _ </proc/$pid/task/$pid/children; pid=\${child:-$pid}

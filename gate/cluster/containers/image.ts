@@ -10,7 +10,7 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from 'aethel-chaos/plugin';
 import { ensureImage, inspectImage } from 'aethel-chaos/docker';
 
-/** The root directory of this repository. */
+/** The root directory of the checkout that this code runs from. Functions below can also take another checkout. */
 export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
 /** The name of the node image that is built from this repository. */
 export const NODE_IMAGE = getNodeImageName();
@@ -67,8 +67,9 @@ export async function ensureNodeImage(
 }
 
 /**
- * Builds the guest image on top of the checkout's node image, so `ensureNodeImage` must be called first. `checkout`
- * only selects that node image. The source of the tests always comes from this repository.
+ * Builds the guest image. Call `ensureNodeImage` first.
+ *
+ * @param checkout Selects the node image to build on. The source of the tests always comes from `CHECKOUT`.
  */
 export async function ensureGuestImage(
   engine: ContainerRuntimeClient,

@@ -1,10 +1,11 @@
 /**
- * One of our key-value nodes in a Docker container, as ./cluster.ts creates it. The chaos lab's base class can start,
- * stop and disturb any container. This class adds what is specific to our node, such as waiting for its API and running
- * its commands.
+ * One of our key-value nodes in a Docker container. The base class comes from the lab, our tool for fault injection,
+ * and can start, stop and disturb any container. This class adds what is specific to our node, such as waiting for its
+ * API and running its commands.
  *
- * All replicas share one volume. At its start, a node locks one of the state directories on that volume, which are
- * called slots. The slot contains the node's data and its identity.
+ * All nodes share one volume with several state directories, which are called slots. At its start, a node locks one
+ * slot. The slot contains the node's data and its identity. A "pinned" node has a fixed directory instead, and locks no
+ * slot.
  */
 import { cloneContainer, ContainerNode, createFakedClock, runToEnd } from 'aethel-chaos/docker';
 import { FaultError, NodeStartError } from 'aethel-chaos/plugin';
@@ -34,10 +35,12 @@ export const STATE_ROOT = '/var/lib/aethel';
 /** The parts of the cluster that a node needs. */
 export interface LatticeContainerDependencies extends ContainerNodeContext {
   readonly apiToken: string | null;
-  /** The hardened set-up with TLS and an operator, or null in the default set-up. */
+  /** The hardened set-up, which has TLS and an operator who admits the nodes. Null in the default set-up. */
   readonly bank: BankSetup | null;
   readonly nodes: readonly LatticeContainer[];
-  /** Whether the user, and not the lab, has started the containers. The lab then runs inside their network. */
+  /**
+   * True if the user has started the containers, and the lab has only adopted them. The lab then runs in their network.
+   */
   readonly isAdopted: boolean;
 }
 
@@ -64,7 +67,6 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   expectsSigkill = false;
   readonly #cluster: LatticeContainerDependencies;
   #stateDirectory: string | null = null;
-  /** Whether the node is pinned, which means that it has a fixed state directory instead of a slot. */
   #isPinned = false;
   /** Whether the node's state has been deleted since its last start. */
   #isWiped = false;
@@ -124,8 +126,8 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     await this.waitForRestart();
     if (this.state !== 'stopped') return this.#lastStartReport;
 
-    // At its start, a wiped node would prefer any unlocked slot with data to its own empty slot. Other slots are
-    // unlocked if their nodes are stopped or pinned. Pinning keeps the wiped node in its own directory.
+    // A starting node prefers an unlocked slot with data to an empty slot. A wiped node could therefore take the slot
+    // of a stopped or pinned node. Pinning the wiped node prevents that.
     const isOtherSlotUnlocked = this.#cluster.nodes.some(
       (node) => node !== this && (!node.isUp || node.#isPinned),
     );
@@ -285,7 +287,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
 
   async #runInContainer(args: readonly string[]): ReturnType<typeof runToEnd> {
     const { engine, apiToken } = this.#cluster;
-    // The command must use the gate's token, so the container's own token file is hidden from it.
+    // The command must use the same token as the tests, so the container's own token file is hidden from it.
     const env = { AETHEL_API_TOKEN: apiToken ?? '' };
     const command = ['env', '-u', 'AETHEL_API_TOKEN_FILE', 'aethel', ...args];
 

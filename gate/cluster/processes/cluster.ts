@@ -85,7 +85,7 @@ export async function startProcessCluster(options: ProcessClusterOptions): Promi
 
 export class ProcessCluster implements LatticeCluster {
   readonly backend = 'processes';
-  /** The hardened set-up with TLS, tokens and an operator, which we recommend to banks. Null in the default set-up. */
+  /** The hardened set-up for banks, with TLS, tokens and an operator who admits members. Null in the default set-up. */
   readonly bank: BankSetup | null;
   readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
@@ -202,7 +202,8 @@ export class ProcessCluster implements LatticeCluster {
   /** Starts a normal node that is not listed in `nodes`. No fault affects it, and it stays until the cluster closes. */
   async startDetachedNode(name: string): Promise<ProcessNode> {
     const ports = await reserveNodePorts();
-    // The node counts as a guest without settings, so it does not get `mainEnv` and its exit is not reported.
+    // `{ env: {} }` makes the node a guest with default settings. A guest does not get `mainEnv`, and its exit is not
+    // reported.
     const node = await this.#addNode(ports, { env: {} }, name);
     await node.start();
     return node;

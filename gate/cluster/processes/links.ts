@@ -99,7 +99,8 @@ export class LinkManager {
       return { isExpected: actual === expected, description: mismatchText };
     };
 
-    // `checkProbeMatrix` repeats the probes a few times if some result is unexpected. The text is for the report.
+    // `checkProbeMatrix` repeats the probes a few times if a result is unexpected. Its second argument tells the reader
+    // of the run's report what was probed.
     return checkProbeMatrix(async () => {
       const links = this.#listLinks().filter((link) => this.areBothEndsRunning(link));
       return Promise.all(links.map(checkLink));

@@ -22,14 +22,15 @@ import type { LinkRule, Link, LinkManager } from './links.ts';
 import { IDLE_PORT_ROLES } from '../ports.ts';
 import { getAffectedLungs } from '../lungs.ts';
 
-/** How to wait for the nodes' own traffic. A node that has given up on a peer reconnects only every few seconds. */
+/** The polling with which the fault waits for the nodes' own traffic. A node may reconnect only every few seconds. */
 const NODE_TRAFFIC_POLLING = { everyMs: 250, budgetMs: 5_000 };
 
 export function createProxyNetwork(links: LinkManager): Network {
   return {
     cut: (spec) => new PartitionFault(spec, links),
     findUnsupportedReason: (spec) => {
-      // `how` is `drop` or `reset`. `grudges` lists, for each node, the nodes whose packets it must not receive.
+      // `how` is `drop` or `reset`. `grudges` maps each node to the nodes whose packets it must not receive. `isMutual`
+      // checks that these blocks are symmetric.
       const isSupported = spec['how'] === 'drop' || isMutual(spec.grudges ?? {});
       return isSupported
         ? null
@@ -49,7 +50,10 @@ class PartitionFault implements Fault {
   readonly #links: LinkManager;
   #affectedLinks: readonly Link[] = [];
   #checksBeforeInjection: readonly EvidenceCheck[] = [];
-  /** Whether the proxies had blocked the nodes' own traffic before any probe. It is null until that is checked. */
+  /**
+   * Whether the proxies had blocked traffic of the nodes themselves when evidence was first collected. Null before
+   * that.
+   */
   #hasBlockedNodeTraffic: boolean | null = null;
   /** Whether the nodes should have sent traffic over the affected links, but the proxies blocked none. */
   #isNodeTrafficMissing = false;
@@ -84,7 +88,7 @@ class PartitionFault implements Fault {
       this.#isNodeTrafficMissing = !isTrafficAsExpected;
     }
 
-    // The counters are read before the probes add to them, because the nodes' own traffic is the real evidence.
+    // Read the counters before probing, so that they do not include the probes below.
     const countsBeforeProbes = this.#sumCountsSinceInjection();
     const probeChecks = options.shouldProbe === false ? [] : [await this.#probeLinks('during')];
     const hadBlockedTraffic = checkCounts(this.#method, countsBeforeProbes).holds;
@@ -93,8 +97,7 @@ class PartitionFault implements Fault {
     // Nodes may send nothing over an idle transport for ten seconds, so the lab creates some traffic itself.
     if (!hadBlockedTraffic) await this.#links.generateTraffic(this.#affectedLinks);
 
-    // If the nodes' own traffic was blocked, the counts leave out this call's probes. Otherwise, the lab's traffic is
-    // the only evidence, so the counters are read again.
+    // Prefer the counts of the nodes' own traffic. If there was none, read the counters again to include the lab's.
     const counts = this.#hasBlockedNodeTraffic ? countsBeforeProbes : this.#sumCountsSinceInjection();
     const checks = [...this.#checksBeforeInjection, ...this.#checkProxies(counts), ...probeChecks];
     return createEvidence(checks, toBlockedTotals(counts));
@@ -175,9 +178,8 @@ class PartitionFault implements Fault {
 }
 
 /**
- * Returns the condition that the partition imposes on a link, or null if the link is not affected. A node that drops
- * another node's packets receives nothing from that node, whichever of the two opened the connection. A reset always
- * affects both ends.
+ * Returns the condition that the partition imposes on a link, or null if the link is not affected. If A drops B's
+ * packets, A receives nothing from B, no matter which of them opened the connection. A reset always affects both ends.
  */
 function selectCondition(spec: CutSpec, { from, to }: Link): LinkCondition | null {
   const dropRules = spec.grudges;

@@ -32,6 +32,7 @@ import type { BankSetup } from '../bank.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 import { waitForNodeStartup } from '../startup-wait.ts';
 
+/** A module that is preloaded into each node. Among other things, it ends the node if the lab dies. */
 const REDIRECT_MODULE_URL = new URL('./redirect.ts', import.meta.url).href;
 
 /** A node normally starts within a second or two, but needs longer on a busy machine. */
@@ -73,8 +74,8 @@ export class ProcessNode implements LatticeNode {
   /** The ways in which the process can be suspended. Windows has no SIGSTOP. */
   readonly freezeMethods = process.platform === 'win32' ? [] : (['sigstop'] as const);
   /**
-   * A fault sets this when it makes the node kill itself at a chosen place in its code (a failpoint). An exit by
-   * SIGKILL is then not reported.
+   * Some faults make the node kill itself with SIGKILL. They set this flag, so that the exit is not reported as a
+   * death.
    */
   expectsSigkill = false;
   readonly #options: ProcessNodeOptions;
@@ -121,7 +122,7 @@ export class ProcessNode implements LatticeNode {
   }
 
   async readStatus(): Promise<ProcessStatus> {
-    // The process id differs for each start, so it identifies the node's current incarnation.
+    // An incarnation is one run of the node, from start to exit. The process id identifies it.
     const incarnationId = this.pid?.toString() ?? null;
     return { state: this.#state, incarnation: incarnationId };
   }
@@ -321,7 +322,7 @@ export class ProcessNode implements LatticeNode {
       child.kill(signal);
     }
 
-    // `#handleExit` resets `#child` when the process has exited. Until then, null makes `poll` try again.
+    // `poll` repeats the check while it returns null. `#handleExit` resets `#child` once the process has exited.
     const checkExit = async (): Promise<true | null> => (this.#child === child ? null : true);
     const result = await poll(checkExit, { everyMs: EXIT_POLL_INTERVAL_MS, budgetMs: limitMs });
     return result !== null;

@@ -42,8 +42,8 @@ import type { VirtualTime } from './time.ts';
 /** The round-trip time on the loopback interface. It is an estimate, and is constant so that runs are deterministic. */
 const ROUND_TRIP_MS = 1;
 /**
- * The delay of the response to a read. A real node shows only data that is on its disk, so it first waits for a flush.
- * This delay is long enough for the simulated flush that is in progress, and for the next one.
+ * The delay of the response to a read. A real node first waits until the data is on its disk. The delay covers two
+ * simulated flushes: the one in progress, and the next one.
  */
 const DURABILITY_DELAY_MS = 3;
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -246,7 +246,8 @@ export class SimulatedClient implements NodeClient {
       throw new LatticeError('catching up', SERVICE_UNAVAILABLE_STATUS);
 
     const pendingOutcome = this.#sendRequest<WriteOutcome>((respond) => {
-      // The check needs to know whether any disk is restored from a backup during the write, which may destroy a copy.
+      // Restoring a disk from a backup may destroy a copy of the write. With this count, the check detects a restore
+      // during the write.
       const restoreCountAtStart = this.#checks.restoreCount;
       const handleOutcome = (outcome: WriteOutcome): void => {
         if (outcome.ok && outcome.written.length > 0)
@@ -285,7 +286,8 @@ export class SimulatedClient implements NodeClient {
     const incarnation = host.incarnation;
     const isConnected = (): boolean => host.isUp && host.incarnation === incarnation;
 
-    // The value is wrapped in an object, so that a response without a value differs from the end of a timer.
+    // The value is wrapped in an object, so that a response is never `undefined`. In the race below, `undefined` means
+    // that the timer has won.
     const pendingResponse = this.#time.waitForEvent<{ readonly value: T }>((resolve) => {
       const respond = (value: T): void => resolve({ value });
       host.receive(() => handleOnNode(respond));

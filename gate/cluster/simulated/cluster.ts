@@ -80,7 +80,8 @@ export class SimulatedCluster implements LatticeCluster {
     };
     this.time = new VirtualTime(this.simulation);
 
-    // The core is the protocol code of a node. With `limitsSeed`, it gets unusually small page sizes and other limits.
+    // The core is the protocol code of a node. If `limitsSeed` is set, the core gets unusually small limits, such as
+    // tiny message sizes, so that the run reaches them.
     const coreOptions =
       limitsSeed === undefined
         ? CORE_DEFAULTS
@@ -89,12 +90,14 @@ export class SimulatedCluster implements LatticeCluster {
     this.#oracle = new Oracle(this.simulation, coreOptions, () => hosts, onDeath);
     const hosts: readonly Host[] = createHosts(this.simulation, {
       seed,
+      // Every host has an exact clock, without drift or offset.
       hosts: Array.from({ length: nodeCount }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
       // With null, every host is connected to every other host.
       topology: createTopology(seed, nodeCount, null),
       // Messages are really encoded, decoded and verified, instead of being passed as objects.
       wire: true,
       core: coreOptions,
+      // The simulator can plant deliberate bugs to test its own checks. This cluster has none.
       plantedBugs: {},
       observer: this.#oracle,
       keepsEvents: false,
@@ -122,8 +125,8 @@ export class SimulatedCluster implements LatticeCluster {
   }
 
   /**
-   * Stops the simulation and checks its final state. A simulation has no resources to remove. The report's list of
-   * `leftovers` is used only to report a failure of the simulator itself.
+   * Stops the simulation and checks its final state. `leftovers` normally lists the resources that could not be
+   * removed. A simulation has no such resources, so the list reports a failure of the simulator instead.
    */
   async close(): Promise<CloseReport> {
     this.time.stop();
@@ -140,7 +143,7 @@ class SimulatedNode implements LatticeNode {
   readonly name: string;
   /** The URL is empty because a simulated node has no HTTP API. */
   readonly url = '';
-  /** A scenario may use either way of freezing a process. Both have the same effect in the simulator. */
+  /** The two ways of freezing a real process. Both have the same effect in the simulator. */
   readonly freezeMethods = ['cgroup', 'sigstop'] as const;
   /**
    * A simulated disk always loses its unflushed data when its machine goes down. So `losePower` has nothing to do, and

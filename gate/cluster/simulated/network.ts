@@ -39,8 +39,8 @@ interface PacketRule {
   /**
    * Checks whether the rule is in the expected state.
    *
-   * @param countDroppedPackets Returns how many packets were dropped since the injection, including the lab's own
-   *   probes.
+   * @param countDroppedPackets Returns how many packets were dropped since the injection. The test packets that `check`
+   *   sends count too.
    */
   check(shouldBeActive: boolean, countDroppedPackets: () => number): readonly EvidenceCheck[];
 }
@@ -74,10 +74,7 @@ function createFault({ kind }: FaultSpec, rule: PacketRule, simulator: Simulator
     return createEvidence(checks, { count: countDroppedPackets(), bytes: 0 });
   };
 
-  /**
-   * Deactivates the rule, and returns the time at which that first happened. It may be called repeatedly. The fault's
-   * method `heal` does the same, and then also collects the evidence that the fault is gone.
-   */
+  /** Deactivates the rule, and returns the time at which that first happened. It may be called repeatedly. */
   const lift = async (): Promise<number> => {
     for (const deactivate of deactivators) deactivate();
     deactivators = [];

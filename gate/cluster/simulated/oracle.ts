@@ -55,7 +55,7 @@ export class Oracle extends SimulationChecks implements HostObserver {
     );
     const firstMentionedNode = /\bnode\d+/.exec(textWithNodeNames)?.[0];
     const message = `the simulator detected a violation of guarantee ${promiseId}: ${textWithNodeNames}`;
-    // The field `said` normally holds the last output of the dead process.
+    // `said` is shown as the last output of the dead node.
     this.#onDeath({ node: firstMentionedNode ?? formatNodeName(0), exitCode: 1, said: message });
   }
 

@@ -1,11 +1,11 @@
 /**
- * Defines the checker `budgets`, which checks that every duration that a run has measured, such as the time for a
- * failover, stays within its limit. The time budgets come from section 8 of docs/DESIGN.md.
+ * Defines the checker `budgets`. It compares each duration that a run has measured, such as the time for a failover,
+ * with its budget from section 8 of docs/DESIGN.md. A duration over its budget is a *miss*.
  *
- * - In the simulator, the limit is the budget itself.
- * - On real nodes, the limit is three times the budget, not counting the time in which the machine lacked CPU time. A
- *   duration between the budget and the limit is counted as a miss, but does not fail the run.
- * - With the option `--strict-timing`, real nodes must also meet the budgets themselves, over enough samples.
+ * - In the simulator, every miss fails the run.
+ * - On real nodes, a duration fails the run only if it exceeds three times its budget. Periods in which the machine was
+ *   starved of CPU time do not count.
+ * - With the option `--strict-timing`, a run on real nodes also fails if it has too many misses.
  */
 import { createFinding, LAB_EVENTS, getSeriesName, requireCoverage } from 'aethel-chaos/plugin';
 import type {
@@ -23,14 +23,13 @@ import { UnstarvedClock } from '../../unstarved-clock.ts';
 
 export const budgetsChecker: Checker = {
   name: 'budgets',
-  claim: 'no time is far beyond its budget',
+  claim: 'the measured times stay within their time limits',
   begin: (nodeNames, getSharedState) => new BudgetsCheckerState(nodeNames, getSharedState(Reachability)),
 };
 
 /**
- * Strict timing needs this many samples of each kind of measurement, and allows one miss among that many samples. This
- * separates good from bad nodes well. A node that misses the budget in 1 % of its samples fails only 1.7 % of runs. A
- * node that misses it in 25 % of its samples fails 98 % of runs.
+ * Strict timing needs 20 samples of each kind of measurement, and allows one miss per 20 samples. With these numbers, a
+ * node that misses 1 % of the time fails only 1.7 % of runs. A node that misses 25 % of the time fails 98 % of runs.
  */
 export const MIN_STRICT_SAMPLES = 20;
 
@@ -111,8 +110,9 @@ class BudgetsCheckerState implements CheckerState {
 
     const { from, ms: durationMs, budgetMs, recordedAt } = measurement;
     if (durationMs === null) {
-      // The awaited event never happened. That is a failure, unless the machine was too short of CPU time to decide.
-      // `exceedsLimit` is called first for its side effect: if it cannot decide, it makes the finding inconclusive.
+      // The awaited event never happened. That is a failure, unless the machine was too starved to tell. Keep
+      // `exceedsLimit` first: it has the side effect of noting an undecidable case, which makes the finding
+      // inconclusive.
       return (
         this.#clock.exceedsLimit(from, recordedAt, budgetMs) || !this.#clock.isTooStarved(from, recordedAt)
       );
@@ -122,7 +122,10 @@ class BudgetsCheckerState implements CheckerState {
     return this.#clock.exceedsLimit(from, from + durationMs, limitMs);
   }
 
-  /** A node that has repeatedly lost P2P waits longer before it returns to P2P, so a recovery gets that extra time. */
+  /**
+   * Returns the extra time that is allowed for a recovery. A node that has repeatedly lost its P2P transport
+   * deliberately waits longer before it uses P2P again.
+   */
   #computeExtraTimeMs(measurement: BudgetedMeasurement): number {
     if (measurement.what !== RECOVERY_MEASUREMENT) return 0;
 
@@ -158,7 +161,14 @@ function toViolation(measurement: BudgetedMeasurement): Violation {
   const { what: name, ms: durationMs, budgetMs } = measurement;
   const description =
     durationMs === null
-      ? `${name}: did not happen before the wait ended, although the time budget is ${budgetMs} ms`
-      : `${name}: took ${Math.round(durationMs)} ms, but the time budget is ${budgetMs} ms`;
-  return { what: description, at: measurement.from, node: null };
+      ? `did not happen before the wait ended, although the time budget is ${budgetMs} ms`
+      : `took ${Math.round(durationMs)} ms, but the time budget is ${budgetMs} ms`;
+  const advice =
+    'The timeline in report.html shows what the nodes did meanwhile. ' +
+    "The budget comes from the scenario's `claims`, or else from gate/budgets.ts";
+  const subject =
+    name === RECOVERY_MEASUREMENT
+      ? 'the recovery after a fault, until all nodes used P2P again and received new writes,'
+      : `the measured step "${name}"`;
+  return { what: `${subject} ${description}. ${advice}`, at: measurement.from, node: null };
 }

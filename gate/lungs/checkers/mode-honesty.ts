@@ -71,8 +71,8 @@ class ModeHonestyCheckerState implements CheckerState {
   readonly #nodeNames: readonly string[];
   readonly #reachability: Reachability;
   /**
-   * Measures time without the periods in which the machine lacked CPU time. Its methods take the kind of activity,
-   * because such a period delays `work` more than it delays a `timer`, and so excuses more of it.
+   * Measures time without the delays that a lack of CPU time causes. Its methods take the kind of activity that is
+   * measured. `work` needs the CPU throughout, so more of its delay is excused than for a `timer`.
    */
   readonly #clock = new UnstarvedClock();
   /** The events in which a node's status has changed, or in which the status could not be read. */
@@ -230,9 +230,9 @@ class ModeHonestyCheckerState implements CheckerState {
     statuses: readonly StatusEvent[],
     periods: readonly ConnectivityPeriod[],
   ): readonly Violation[] {
-    // Losing a peer normally depends only on a timer. But a scenario with longer time limits overloads the machine,
-    // while the nodes' own timeouts stay the same. A peer that lacks CPU time then really responds too late, so all of
-    // that time is excused, as it is for work.
+    // A node normally declares a peer dead when a timer expires. Scenarios with longer time limits overload the
+    // machine, however, so that peers really respond too late. In those scenarios, the larger allowance for `work`
+    // applies.
     const activity = this.#clock.hasLongerLimits ? 'work' : 'timer';
     const allPeerCount = this.#nodeNames.length - 1;
     const historyByNode = new Map<string, HttpPeerHistory>();
@@ -248,8 +248,8 @@ class ModeHonestyCheckerState implements CheckerState {
       const hasLostPeer = livePeerCount < previous.livePeerCount;
       if (!hasLostPeer || this.#hasStalledBefore(time, activity)) continue;
 
-      // An earlier fault explains a missing peer as long as the node may not have rediscovered that peer yet. Once the
-      // node has had all its peers again, only the aftereffects of a fault can explain a loss.
+      // Only recent faults can explain the loss. A fault no longer counts if the node has had time to rediscover its
+      // peers, or if the node still had all its peers after the fault's aftereffects had ended.
       const relevantFrom = Math.max(time - MAX_PEER_REDISCOVERY_MS, hadAllPeersAt - MAX_FAULT_AFTEREFFECT_MS);
       const recentPeriods = periods.filter(({ from, to }) => to > relevantFrom && from <= time);
       if (recentPeriods.length === 0) continue;

@@ -62,8 +62,9 @@ function evaluateProbes(probes: readonly ProbeEvent[]): Finding {
     node: probe.node,
   }));
 
-  // `requireCoverage` makes a passing finding inconclusive if any condition is false. A condition is a pair of a
-  // boolean and the message for the case that it is false. Each unexpected result becomes one false condition.
+  // `requireCoverage` turns a pass into an inconclusive finding if any condition is false. A condition has the form
+  // `[isMet, messageIfNotMet]`. Each unexpected result adds an unmet condition, so that missing responses and failed
+  // controls prevent a pass.
   const unmetConditions = unexpectedProbes
     .slice(0, MAX_REPORTED_PROBES)
     .map((probe): CoverageCondition => [false, describeUnexpectedResult(probe)]);

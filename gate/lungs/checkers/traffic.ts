@@ -1,10 +1,10 @@
 /**
- * Defines the two checkers that evaluate the captured traffic between members (see ../traffic.ts). Each capture covers
- * the replication of one large value. One checker tests which lung has carried the value, and the other checker tests
- * that an eavesdropper could read nothing.
+ * Defines the two checkers that evaluate packet captures of the traffic between nodes. Each capture covers the
+ * replication of one large value. One checker tests which lung has carried the value, and the other tests that an
+ * eavesdropper could read nothing.
  *
- * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode (`sync_mode`) names the lung that
- * should carry its data. P3 and P10 are the ids of guarantees in docs/DESIGN.md.
+ * A lung is one of a node's two transports, P2P or HTTP. A node's mode (`sync_mode`) names the lung that should carry
+ * its data. A checker's `promises` are the ids of the guarantees in docs/DESIGN.md that it tests.
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, CoverageCondition, Finding, Violation } from 'aethel-chaos/plugin';

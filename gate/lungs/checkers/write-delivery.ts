@@ -1,13 +1,12 @@
 /**
- * Defines the checker `carried`, which checks that one lung is enough to replicate writes (guarantee P4 in
- * docs/DESIGN.md). A lung is one of a node's two transports, P2P (libp2p) or HTTP.
+ * Defines the checker `carried`, which checks that one lung is enough to replicate writes. A lung is one of a node's
+ * two transports, P2P (libp2p) or HTTP.
  *
  * While either lung connects two healthy nodes, directly or through other nodes, a write that one node has acknowledged
  * must become readable on the other node within a time limit. These exceptions apply:
  *
- * - A write gets the longer limit of a recovery if other nodes must relay it, or if the cluster is still recovering
- *   from a fault.
- * - A write that is still within its limit when the two nodes are disconnected counts neither as delivered nor as late.
+ * - The limit is longer if other nodes must relay the write, or if the cluster is still recovering from a fault.
+ * - If the two nodes are disconnected before the limit expires, the write counts neither as delivered nor as late.
  * - A node that has lost its state is exempt until the cluster has recovered. It must first fetch all records, which
  *   may take any time.
  * - A node is exempt if it was down when the writer was admitted to the cluster. It rejects the writer until another
@@ -29,7 +28,7 @@ export const writeDeliveryChecker: Checker = {
   name: 'carried',
   category: 'timing',
   claim: 'writes reach every node that either lung connects',
-  // P2 is the guarantee that the nodes converge.
+  // These are guarantees in docs/DESIGN.md. P2: the nodes converge. P4: one lung is enough to replicate writes.
   promises: ['P2', 'P4'],
   begin: (nodeNames) => new WriteDeliveryCheckerState(nodeNames),
 };
@@ -66,8 +65,8 @@ class WriteDeliveryCheckerState implements CheckerState {
   /** The time at which each key became readable on each node, by the key and then by the node's name. */
   readonly #arrivalTimesByKey = new Map<string, Map<string, number>>();
   /**
-   * The last time at which the clients were certainly still checking whether the writes had arrived. The history does
-   * not record when they stop, so this is the time of its latest arrival, fault or timeout.
+   * The time until which the clients watched for arriving writes. The history does not record when they stop, so the
+   * time of the latest arrival, fault or timeout is used.
    */
   #observedUntil = 0;
 
@@ -107,13 +106,13 @@ class WriteDeliveryCheckerState implements CheckerState {
         'link was cut',
     );
 
-    // The run has tested P4 only if a write has crossed a cut, or if a write was late during a cut.
+    // The finding lists P4 only if a cut has put it to the test: a write crossed the cut, or was late during it.
     const wasLateDuringCut = deliveries.some(({ violation, wasEverCut }) => violation !== null && wasEverCut);
     const promises = acrossCutCount > 0 || wasLateDuringCut ? ['P2', 'P4'] : ['P2'];
 
-    // A pass is meaningful only if a write has crossed a cut, unless no cut was long enough to expect that.
-    // `requireCoverage` makes a pass inconclusive if one of its conditions is false, and gives the text as the reason.
+    // If a cut lasted long enough, some write must have crossed it. Otherwise the run has not tested enough.
     const hasTestedCuts = acrossCutCount > 0 || !periods.some((period) => this.#mustWritesCrossCut(period));
+    // Each pair is a condition and a reason. If the condition is false, a pass becomes inconclusive for that reason.
     const findingWithCoverage = requireCoverage(
       { ...finding, promises },
       [
@@ -194,7 +193,10 @@ class WriteDeliveryCheckerState implements CheckerState {
     };
   }
 
-  /** Returns whether the period is long enough for a failover, and has a cut lung between two connected nodes. */
+  /**
+   * Returns whether writes must cross a cut in this period. That is so if two connected nodes have lost a lung, and the
+   * period is long enough for them to switch to the other lung.
+   */
   #mustWritesCrossCut(period: ConnectivityPeriod): boolean {
     if (period.to - period.from < BUDGETS_MS.failover) return false;
 

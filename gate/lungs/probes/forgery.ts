@@ -14,14 +14,15 @@ import type { GateContext } from '../../context.ts';
 import type { Member } from '../../member.ts';
 
 /**
- * The two ways in which a record's proof of authorship is forged: with a wrong hash in its Merkle path, or with a wrong
- * count of the records that were signed together. The name of the method is part of the record's key.
+ * The two ways in which the malicious member forges a record. `path` puts a wrong hash into the record's Merkle proof.
+ * `count` gives a wrong number of records that were signed together. Each method sends its own series of genuine and
+ * forged records, and puts its name into their keys.
  */
 const FORGERY_METHODS = ['path', 'count'];
 
 /**
- * With this many genuine records, a forged record must have reached the node too. There are only two methods, so two of
- * the three records belong to the same method. A forged record of that method was sent between those two.
+ * Among three genuine records, two must belong to the same forgery method. A forged record was sent between those two,
+ * so it must have reached the node too.
  */
 const MIN_GENUINE_RECORDS = 3;
 const GENUINE_RECORDS_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };

@@ -1,6 +1,7 @@
 /**
- * Defines the probe that tests that a node with a full disk refuses writes, instead of acknowledging more data than its
- * files can hold (guarantee P9 in docs/DESIGN.md). It runs during the fault `disk-full`.
+ * Tests that a node with a full disk refuses writes, instead of acknowledging data that it cannot store (guarantee P9
+ * in docs/DESIGN.md). This probe runs during the fault `disk-full`. It records the expected and the actual HTTP status
+ * for the checker `refuses-when-full`.
  */
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { sendProbeRequest, formatKeyPath, createPutOptions, createProbeRecorder } from './probe.ts';

@@ -1,7 +1,9 @@
 /**
- * Defines the probe for a node that starts with an empty disk after the fault `wipe`, while clients keep writing. The
- * node must not respond with 404 for any key that the cluster has, and must not report that it is ready before it has
- * those keys (guarantee P9 in docs/DESIGN.md). The probe watches the node from its start until it is ready.
+ * Defines a probe, which is a check whose expected (`wanted`) and actual (`found`) results are recorded in a test run.
+ *
+ * This probe watches a node that starts with an empty disk after the fault `wipe`. The node must not respond with 404
+ * for any key that the cluster has, and must not report that it is ready before it has those keys (guarantee P9 in
+ * docs/DESIGN.md).
  */
 import { poll } from '../../util/poll.ts';
 import { sendProbeRequest, formatKeyPath, createProbeRecorder } from './probe.ts';
@@ -43,8 +45,8 @@ export async function startNewcomerProbe(context: GateContext, member: Member): 
   let hasRecordedResults = false;
   return {
     onHealed: async () => {
-      // The wipe has been healed, but another fault may still isolate the node. The node then cannot fetch any data,
-      // and must not be ready. This probe is a control, which shows that the test can see a node that is not ready.
+      // The node runs again, but another fault may still isolate it. It then cannot fetch any data, and must not be
+      // ready. As in an experiment, this is a control: it shows that the test can detect a node that is not ready.
       const isIsolated = reachability.computeSnapshot(history.now()).isIsolated(member.node.name);
       if (isIsolated) {
         const readyStatus = await fetchStatusCode('/ready');

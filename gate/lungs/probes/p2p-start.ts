@@ -1,7 +1,7 @@
 /**
- * Defines the probe for a node whose libp2p transport cannot start, which runs during the fault `p2p-port-taken`. The
- * node must report the failure in its log and its status, and must still serve requests (guarantee P4, and section 6 of
- * docs/DESIGN.md).
+ * Defines a probe (a check that runs during a fault) for the fault `p2p-port-taken`, which keeps a node's libp2p
+ * transport from starting. The node must report the failure in its log and its status, and must still serve requests
+ * (docs/DESIGN.md, section 6 and guarantee P4).
  */
 import { poll } from '../../util/poll.ts';
 import { sendProbeRequest, createProbeRecorder } from './probe.ts';
@@ -64,7 +64,7 @@ async function inspectNode(
     wanted: ['true'],
     found: String(newLog.includes(line)),
   }));
-  // The two fields are compared as one text, in which a space separates them.
+  // A result compares strings, so the two status fields are joined with a space.
   const expectedStatusFields = { started: false, error: 'p2p_listen_failed' };
   return [
     { what: 'GET /ready', wanted: ['200'], found: readyResponse.status ?? 'no response' },

@@ -28,8 +28,12 @@ export interface ProbeHooks {
 }
 
 /**
- * The record of one probe. `what` describes the request, `wanted` lists the correct results, and `found` is the actual
- * result, or null if the node did not respond. `isControl` marks a probe that only shows that other probes could work.
+ * The record of one probe.
+ *
+ * - `what` describes the request.
+ * - `wanted` lists the correct results.
+ * - `found` is the actual result, or null if the node did not respond.
+ * - `isControl` marks a control experiment. For example, a probe with a valid key shows that the node is reachable.
  */
 export type ProbeResult = Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>;
 
@@ -52,7 +56,7 @@ export function createProbeRecorder(
   checkerName: Probe['check'],
 ): ProbeRecorder {
   return (result) => {
-    // `LATTICE_EVENTS` defines the kinds of event that the gate records, and an op is one entry of the history.
+    // An op is one entry of the history. This op has the type `probe`.
     history.add(LATTICE_EVENTS.probe.createOp({ check: checkerName, ...result }, node.name));
   };
 }

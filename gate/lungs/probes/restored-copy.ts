@@ -30,6 +30,7 @@ const MAJORITY_QUERY = '?w=majority';
 /** Performs steps 1 and 2. */
 export async function startBackupProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
   await writeValue(context, member, 100, MAJORITY_QUERY);
+  // The hook runs once the cluster has recovered from the fault `backup`.
   return {
     onRecovered: async () => {
       await writeValue(context, member, 0, MAJORITY_QUERY);
@@ -43,6 +44,7 @@ export async function startRestoreProbe(context: GateContext, member: Member): P
   let hasCreatedConflict = false;
 
   return {
+    // Step 3 runs as soon as the fault `restore` has ended.
     onHealed: async () => {
       // A node that is not cut off may already have received the 0, and is then right to overwrite that value.
       const connectivity = context.reachability.computeSnapshot(context.history.now());
@@ -56,6 +58,7 @@ export async function startRestoreProbe(context: GateContext, member: Member): P
       const isFirstWriteAcknowledged = await writeValue(context, member, 90);
       if (isFirstWriteAcknowledged) hasCreatedConflict = await writeValue(context, member, 80);
     },
+    // Step 4 runs once the whole cluster has recovered.
     onRecovered: async () => {
       if (!hasCreatedConflict) return;
 

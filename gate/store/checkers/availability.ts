@@ -1,12 +1,12 @@
 /**
  * Checks that a running node serves reads and writes, even when it is cut off from all other nodes.
  *
- * The checker looks at the reads and writes of the keys that are written only once (../unique-facts.ts), except for
- * writes that wait for other nodes. For each node, it finds the gaps in which no such call succeeded. An overloaded
- * machine can explain a missing response but not an error response, so error responses have a tighter time limit.
+ * For each node, the checker finds the gaps in which no call succeeded. It considers only the calls for keys that are
+ * written once (../unique-facts.ts), and ignores writes that wait for other nodes. Error responses have a tighter time
+ * limit than missing responses, because an overloaded machine cannot explain them.
  *
- * Two kinds of time do not count. The first is time in which a fault has stopped the node, slowed it down or filled its
- * disk. The second is time in which a node that has lost its store cannot reach the nodes that would refill the store.
+ * A node is excused while a fault has stopped it, slowed it down or filled its disk. A node that has lost its store is
+ * also excused while it cannot reach the nodes that would refill the store.
  */
 import { CallTracker, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
@@ -34,7 +34,7 @@ type OperationKind = 'reads' | 'writes';
 interface Gap {
   readonly kind: OperationKind;
   /**
-   * `refused` means that the node responded with 5xx errors. `no` means that no call succeeded, for whatever reason.
+   * `no` stands for "no call succeeded", for whatever reason. `refused` means that the node responded with 5xx errors.
    */
   readonly symptom: 'no' | 'refused';
   readonly node: string;
@@ -80,6 +80,7 @@ class AvailabilityCheck implements CheckerState {
     const gapStart = this.#openGaps.get(gapKey)?.from ?? invokedAt;
     const gap: Gap = { kind, symptom: 'no', node, from: gapStart, to: op.time };
 
+    // A client retries a call after a 5xx error. `refused` holds the times of the first and the last such error.
     const refusalInterval = call.output?.refused;
     if (refusalInterval !== undefined) {
       const [from, to] = refusalInterval;

@@ -31,8 +31,8 @@ class ConvergenceCheck implements CheckerState {
   /** The milestones that the run has reached, such as `recovered` and `converged`. */
   readonly #milestones = new Set<string>();
   /**
-   * The record ids of each key, joined into one string per key. The history lists the nodes' final states one after the
-   * other: first a node's `entries` events, and then its `final` event. This list belongs to the current node.
+   * The record ids of the node that is currently being read, joined into one string per key. The history lists one node
+   * after another: first the node's `entries` events, and then its `final` event.
    */
   #currentRecordIds: string[] = [];
 
@@ -78,7 +78,7 @@ class ConvergenceCheck implements CheckerState {
       ],
       [
         this.#milestones.has('recovered'),
-        'the run never included a recovery from a fault (check in steps.log that a fault was injected and healed)',
+        'the run never included a recovery from a fault (it was stopped before the recovery, or it had no fault)',
       ],
     );
   }

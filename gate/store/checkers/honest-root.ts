@@ -1,7 +1,10 @@
 /**
- * Checks that each node's Merkle root matches the node's data (guarantee P8 in docs/DESIGN.md). The checker recomputes
- * the root from all records in the node's final state, including tombstones (the records of deletes). The node must
- * have signed that root, must report it on every endpoint, and must list exactly those records.
+ * Checks that each node's Merkle root matches the node's data (guarantee P8 in docs/DESIGN.md).
+ *
+ * At the end of a run, the lab downloads a backup of each node, which contains all records and a signed root. The
+ * checker recomputes the root from these records, including tombstones (the records of deletes). The result must equal
+ * the signed root and the root that each API endpoint reports. The listing of keys that the API returns must also match
+ * the records.
  *
  * The hashing follows docs/reference/protocol.md. It uses none of the node's code, because a bug in that code would
  * then go unnoticed.
@@ -110,9 +113,8 @@ class HonestRootCheck implements CheckerState {
       this.#violations.push({ what, at: time, node });
     };
 
-    // The records, the signed root and the signed key count all come from one backup of the node. The other roots and
-    // counts come from separate requests. They are comparable with the backup only if the state was steady, which means
-    // that it did not change while it was being read.
+    // The signed root and key count come from the same backup as the records. The other roots and counts come from
+    // separate requests, so they are comparable only if the state did not change in between (`isSteady`).
     const reportedRoots = isSteady ? [signedRoot, ...otherRoots] : [signedRoot];
     const reportedKeyCounts = isSteady ? [signedKeyCount, ...otherKeyCounts] : [signedKeyCount];
 

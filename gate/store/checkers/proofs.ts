@@ -71,7 +71,8 @@ class ProofCheck implements CheckerState {
     const detail =
       `verified ${this.#presenceProofCount} proofs that a key exists and ` +
       `${this.#absenceProofCount} proofs that a key is absent`;
-    // A pass counts only if both kinds of proof have occurred. Each text explains the case that its kind is missing.
+    // A pass counts only if both kinds of proof have occurred. Each pair holds a condition, and the message to report
+    // if that condition is false.
     return requireCoverage(
       createFinding(this.#violations, detail),
       [
@@ -87,8 +88,8 @@ class ProofCheck implements CheckerState {
 }
 
 /**
- * Returns a text that identifies the winner and all values of a key. Deletes that are not the winner are left out,
- * because a node need not report a delete that hides no value.
+ * Returns a text that identifies the winner and all values of a key. A delete that has lost a conflict is left out,
+ * because a node need not report it.
  *
  * @param labels The labels of the key's records, with the winner first. Null stands for a delete.
  */

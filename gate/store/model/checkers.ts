@@ -13,7 +13,7 @@ const PROPERTY_NAMES = Object.keys(PROPERTIES) as StoreProperty[];
 export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => ({
   name,
   claim: PROPERTIES[name].claim,
-  // These are the ids of the guarantees in docs/DESIGN.md for which a pass is evidence.
+  // The ids of the guarantees (docs/DESIGN.md) that this property tests.
   promises: PROPERTIES[name].promises,
   // The property `watch` is about the stream of changes in the HTTP API, which simulated nodes do not have.
   needsRealNodes: name === 'watch',
@@ -25,7 +25,8 @@ export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => (
 }));
 
 function evaluateProperty(property: StoreProperty, model: StoreModel): Finding {
-  // This call fills in the model's violations and counts. It returns the model of the run's faults.
+  // The first call checks the history, and stores the violations and counts in `model`. The result tells which faults
+  // were active at which times.
   const faultModel = model.checkCallsOnce();
   const isAboutLostWrites = property === 'no-lost-writes';
 
@@ -53,8 +54,8 @@ function evaluateProperty(property: StoreProperty, model: StoreModel): Finding {
     ],
   );
 
-  // The absence of lost writes is always evidence for guarantee P1 ("acknowledged writes survive"). If a node may have
-  // restarted, it is also evidence for P9 ("stored data stays"). The arguments mean "any node, at any time".
+  // `no-lost-writes` tests the guarantee P1 ("acknowledged writes survive"). If any node (null) may have restarted at
+  // any time, it also tests P9 ("stored data stays").
   const coversRestarts = isAboutLostWrites && faultModel.mayHaveRestarted(null, -Infinity, Infinity);
   return coversRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
 }

@@ -2,9 +2,9 @@
  * Tells the model of the store (./store.ts) what the faults of a run allow, such as which writes may legitimately be
  * lost and which nodes a write can have reached.
  *
- * A fault excuses the nodes only for a limited time, in most cases until the cluster's next recovery. The end of a long
- * run is therefore checked as strictly as its start. All times are milliseconds on the history's clock, and may be
- * infinite.
+ * A fault excuses lost or stale data only for a limited time, in most cases until the cluster's next recovery. The end
+ * of a long run is therefore checked as strictly as its start. All times are milliseconds on the history's clock, and
+ * may be infinite.
  */
 import { dropsPacketsFrom } from 'aethel-chaos/plugin';
 import { cutsLink, listExcusingFaults, mayAnyNodeHaveRestarted } from '../../fault-windows.ts';
@@ -152,7 +152,7 @@ export class FaultModel {
     return this.#recoveries.findLast((recovery) => recovery.recoveredAt <= time)?.recoveredAt ?? -Infinity;
   }
 
-  /** Returns the largest possible combined error of two readings of the nodes' clocks in the interval. */
+  /** Returns by how much clock faults may distort the difference between two clock readings in the interval. */
   computeClockErrorMs(from: number, to: number): number {
     let errorMs = 0;
     // The errors of all clock faults add up. Each fault makes a clock jump, and then drift for as long as the fault
@@ -180,7 +180,7 @@ export class FaultModel {
     const requiredAcks = write.call.w ?? 1;
     if (typeof requiredAcks === 'number') return requiredAcks;
 
-    // After a fault that outlasts the absence timeout, each node may consider itself the only member.
+    // After `absenceMs`, nodes stop counting the members that they cannot reach, so each may count only itself.
     const { stoppedMs, absenceMs } = this.#membershipTimeouts;
     const recentFaults = filterOverlapping(this.#windows, invokedAt - REJOIN_DELAY_MS, endedAt);
     if (recentFaults.some((fault) => hasLasted(fault, absenceMs, endedAt))) return 1;
@@ -192,7 +192,7 @@ export class FaultModel {
     const recentLongStops = longStops.filter(({ goneAt }) => goneAt + REJOIN_DELAY_MS >= invokedAt);
     const stoppedNodes = new Set(recentLongStops.flatMap(({ nodes }) => nodes));
 
-    // A node that has lost its state may not count until the next recovery.
+    // A node that has lost its state returns as a new member, which may not count until the next recovery.
     const lastRecoveryAt = this.findLastRecoveryTime(invokedAt - ADMISSION_DELAY_MS);
     const stateLossCount = this.#countNodesWithStateLoss(lastRecoveryAt, endedAt);
 

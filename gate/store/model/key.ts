@@ -45,7 +45,8 @@ export interface KeyRead extends CallInterval {
 export interface WriteEvidence extends CallInterval {
   readonly write: KeyWrite;
   /**
-   * This is set if the evidence rests only on the write's option `w`, the number of nodes that had to store the write.
+   * True if the only evidence is that the write succeeded with the option `w`, which requires acknowledgements from
+   * other nodes.
    */
   readonly isImpliedByAcks?: true;
 }
@@ -90,8 +91,8 @@ const EMPTY_LIST = [] as const;
 const NO_WRITES: ReadonlySet<KeyWrite> = new Set();
 
 export class KeyModel {
-  // A long run has 100,000 keys, so this array and the next grow with `concat`. `push` would reserve 16 spare slots in
-  // each array.
+  // This array and the next grow with `concat`, because `push` would reserve 16 spare slots in each. That would waste
+  // memory in a long run, which has 100,000 keys.
   writes: readonly KeyWrite[] = EMPTY_LIST;
   /** The evidence that comes from reads. */
   #observations: readonly WriteEvidence[] = EMPTY_LIST;
@@ -174,8 +175,8 @@ export class KeyModel {
     const replacedWrites = new Set<KeyWrite>();
     this.#replacedWritesCache.set(write, replacedWrites);
 
-    // A delete by prefix skips a key that appears to have no value. A key appears so if a concurrent delete has won the
-    // conflict, and hides the value. The delete by prefix does not certainly replace such a value.
+    // A delete by prefix skips the keys that appear to have no value. That includes a key whose value is hidden,
+    // because the value has lost a conflict against a concurrent delete. Such a value may therefore survive.
     const isPrefixDelete = write.call.prefix !== undefined;
     const possibleHiders = isPrefixDelete
       ? this.#listPossibleWrites(write).filter((other) => other !== write)
@@ -249,8 +250,8 @@ export class KeyModel {
   #findMissingValue(context: ReadContext, faults: FaultModel): ReadAnomaly | null {
     const { read, possibleWrites, returnedWrites, priorEvidence, allEvidence } = context;
 
-    // These writes can explain why a value is absent. A replacing write must normally be returned itself, unless it is
-    // a delete or may have expired.
+    // A value may be absent because another write has replaced it. That other write must itself have been returned,
+    // unless it is a delete or may have expired.
     const possibleReplacements = possibleWrites.filter(
       (write) => returnedWrites.includes(write) || isDelete(write) || mayHaveExpired(write, read, faults),
     );

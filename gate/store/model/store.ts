@@ -1,21 +1,20 @@
 /**
- * Models the whole replicated key-value store, and checks every response in a run's history against that model. The
- * checkers in ./checkers.ts report the results.
+ * Models the whole replicated key-value store, and checks every response in a run's history against that model.
  *
- * The model splits each response into reads of single keys, and passes each read to the model of that key. If a
- * response is wrong, the model records a violation of the most specific property that applies.
+ * The model splits each response into reads of single keys, and passes each read to the model of that key (./key.ts).
+ * If a response is wrong, the model records a violation of the most specific property that applies (./properties.ts).
  *
- * A fault can excuse a response, but may appear in the history later than that response. The checking therefore starts
- * only when the history reaches the nodes' final states, by which time all faults are known.
- *
- * This is the main file of the folder. Read ./key.ts next for the rules for one key, ./faults.ts for what faults
- * excuse, and ./properties.ts for the properties.
+ * A fault can excuse a wrong response (./faults.ts), but may appear later in the history than that response. The checks
+ * therefore start only when the history reaches the nodes' final states. By then, all faults are known.
  *
  * This file uses these terms:
  * - A label is the unique name of a written value. A delete has the value null.
  * - Evidence is an observation which shows that a node had a certain write.
- * - A situation is a kind of case that the model has checked. The counts show what a run has covered.
- * - A watch is a stream of changes. In one round, the watch client writes a marker key, and waits for its event.
+ * - A situation is a kind of case that the model has checked, such as `swap` for a compare-and-swap write. The counts
+ *   of situations show what a run has covered.
+ * - A watch is a stream of change events. The watch client works in rounds. It ends each round by writing a marker key
+ *   and waiting for that key's event. One call in the history is one round.
+ * - If concurrent writes conflict, a node keeps them all. One is the winner, and the others are losers.
  */
 import { CallTracker, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugin';
@@ -35,7 +34,7 @@ import type { FinalEntry } from '../../observations.ts';
 import { STORE_CALLS } from '../calls.ts';
 import type { AckRequirement, ReadResult } from '../calls.ts';
 
-/** A node accepts timestamps that are this far in the future, and then issues later timestamps itself (ADR 8). */
+/** After a clock fault, the nodes' timestamps may stay this far ahead of the true time (ADR 8). */
 const MAX_TIMESTAMP_LEAD_MS = 60_000;
 const MAX_VIOLATIONS_PER_PROPERTY = 1_000;
 
@@ -143,8 +142,8 @@ export class StoreModel {
   }
 
   /**
-   * Notes that a key has become readable on a node. The event `seen` names no value, but it exists only for keys that
-   * are written once, so the key identifies the write.
+   * Notes that a key has become readable on a node. The event `seen` exists only for keys that are written once, so the
+   * key identifies the write.
    */
   #addSighting({ node, time, value: key }: InferOp<typeof LATTICE_EVENTS.seen>): void {
     const keyModel = this.#keyModels.get(key);
@@ -305,7 +304,7 @@ export class StoreModel {
 
       this.#checkEventOrder(call, receivedWrites, keyModel, faults);
 
-      // The round must include the writes that were made on its node between the start of its events and its marker.
+      // The round must include its node's own writes from `eventsCompleteSince` until the marker was written.
       const writesInRound = possibleWrites.filter(
         (write) =>
           write.node === node && write.invokedAt >= eventsCompleteSince && write.endedAt <= call.invokedAt,
@@ -545,7 +544,7 @@ class KeyStateAtWrite {
   }
 
   mayHaveValue(): boolean {
-    // A watch reports only the winner of a conflict, so this tests whether any of the values may have been the winner.
+    // The source `watch` asks only whether the value may have been the winner, whatever other values the key had.
     return this.#otherWrites.some(({ value }) => value !== null && this.#mayReadReturn([value], 'watch'));
   }
 
@@ -561,7 +560,8 @@ class KeyStateAtWrite {
 
       const firstStart = Math.min(other.invokedAt, invokedAt);
       const lastEnd = Math.max(other.endedAt, endedAt);
-      // With Infinity, no backup counts as recent enough to have kept the data, so every restore counts as a loss.
+      // A restore from a backup counts as a loss unless the backup is newer than `presentUntil`. Here, every restore
+      // counts.
       const presentUntil = Infinity;
       return !this.#faults.mayNodeHaveLost(node, firstStart, presentUntil, lastEnd);
     });
@@ -598,7 +598,7 @@ class KeyStateAtWrite {
     const expectedWrite = evidence?.write;
     if (expectedWrite === undefined || mayHaveExpired(expectedWrite, this.#write, faults)) return false;
 
-    // If a wrong clock has dated a record in the future, its node gives the record a new version.
+    // After a clock fault, a node may rewrite a record with a corrected timestamp, which changes the record's version.
     const mayHaveNewVersion = faults.computeClockErrorMs(expectedWrite.invokedAt, this.#write.endedAt) !== 0;
     if (mayHaveNewVersion) return false;
 
@@ -629,7 +629,7 @@ function mustCauseOwnEvent(
 ): boolean {
   if (write.value === null || !isAppliedExactlyOnce(write)) return false;
 
-  // The second argument is the time of interest, which here is the time of the write itself.
+  // The second argument supplies the time at which the value may have expired.
   const mayExpireAtOnce = mayHaveExpired(write, write, faults);
   const hasRecentClockFault =
     faults.computeClockErrorMs(write.invokedAt - MAX_TIMESTAMP_LEAD_MS, write.endedAt) !== 0;

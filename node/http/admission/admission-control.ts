@@ -34,11 +34,14 @@ const HEADER_OVERHEAD_BYTES = 64;
 const MAX_BUFFERED_BODY_BYTES = 131_072;
 /** A response with fewer unsent bytes needs no lease. Such responses hold at most 16 MiB over all connections. */
 const MIN_COUNTED_UNSENT_BYTES = 4_096;
-/** A page counts as large from this size on. Smaller pages fit into the buffer that every socket has anyway. */
+/**
+ * A page is one part of a listing. It counts as large from this size on. Smaller pages fit into the buffer that every
+ * socket has anyway.
+ */
 const LARGE_PAGE_BYTES = 65_536;
 /**
- * If a client address has more connections than this, a connection is closed after it has delivered a large page,
- * because the kernel may hold 4 MiB for each connection. The number is a guess.
+ * A client address may keep this many connections open after large pages. Beyond that, a connection is closed once it
+ * has delivered a large page, because the kernel may hold 4 MiB for each connection. The number is a guess.
  */
 const MAX_KEEP_ALIVE_CONNECTIONS = 8;
 /** How long the client may then take to close its side of the connection. The number is a guess. */
@@ -260,9 +263,8 @@ function estimateRequestBytes(request: IncomingMessage): number {
 /**
  * Sends a page as the last response on its connection.
  *
- * The kernel accepts a whole page even if the client reads nothing, and only a closed connection proves that this
- * kernel memory is free again. The response is therefore never ended, so that it keeps its lease until the client
- * closes the connection.
+ * The kernel buffers the whole page even if the client reads nothing. Only a closed connection proves that this memory
+ * is free again. `response.end` is therefore not called, so the response keeps its lease until the client closes.
  */
 function sendPageAndClose(response: Response, page: Buffer): void {
   const { socket } = response.req;

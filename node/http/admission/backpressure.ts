@@ -25,8 +25,8 @@ const SHORTEST_ENTRY = '{"key":"k","value":0},';
 /** A write counts as small if its estimated memory is at most this size, which corresponds to a PUT of about 1 KiB. */
 const MAX_SMALL_WRITE_BYTES = 16_384;
 /**
- * An upload counts as making progress each time another such fraction of its body has arrived. The value corresponds to
- * the 30 s that a request may take: a client that sends this fraction every second finishes just in time.
+ * An upload makes progress each time another 1/30 of its body arrives. A request may take 30 s, so a client that sends
+ * this much every second finishes just in time.
  */
 const MIN_PROGRESS_FRACTION = 1 / 30;
 
@@ -64,10 +64,10 @@ export class Backpressure {
     // The lease stays undefined for a small body, which is read without a lease.
     let uploadLease: Lease | undefined;
     try {
-      // For a large body, `readJsonBytes` awaits the callback before it reads. To evict an upload is to take its lease
-      // away.
+      // `readJsonBytes` calls the callback only for a large body, and waits for it before reading.
       const body = await readJsonBytes(request, this.#maxBodyBytes, async (bodyBytes, abortRead) => {
         uploadLease = await this.#admission.acquire('uploads', request, bodyBytes, BUSY_MESSAGE);
+        // The pool calls `evict` if the upload stalls while other writes are waiting.
         const evict = (): void => abortRead(createUnavailableProblem(TOO_SLOW_MESSAGE));
         return trackUploadProgress(uploadLease, bodyBytes, evict);
       });

@@ -10,10 +10,10 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Lease } from './pool.ts';
 
-/** An IPv6 address consists of eight groups of 16 bits. */
-const IPV6_GROUP_COUNT = 8;
-/** The first four groups of an IPv6 address are its /64 network. */
-const IPV6_NETWORK_GROUP_COUNT = 4;
+/** An IPv6 address consists of eight fields of 16 bits. */
+const IPV6_FIELD_COUNT = 8;
+/** The first four fields of an IPv6 address are its /64 network. */
+const IPV6_NETWORK_FIELD_COUNT = 4;
 
 /** What admission control knows about one connection. */
 export interface Connection {
@@ -138,15 +138,15 @@ export function toAddressGroup(address: string): string {
   const isIpv4 = address.includes('.');
   if (isIpv4) return address.slice(address.lastIndexOf(':') + 1);
 
-  // In an IPv6 address, `::` abbreviates a run of groups that are zero. Expand it before taking the first groups.
-  // The groups after `::` are only counted, and are not added to the list.
+  // `::` abbreviates a run of zero fields. For example, `a::b` has six of them. The fields after `::` are only counted,
+  // to find the length of that run.
   const [beforeZeros = '', afterZeros] = address.split('::');
-  const groups = beforeZeros === '' ? [] : beforeZeros.split(':');
+  const fields = beforeZeros === '' ? [] : beforeZeros.split(':');
   if (afterZeros !== undefined) {
-    const trailingGroupCount = afterZeros === '' ? 0 : afterZeros.split(':').length;
-    while (groups.length + trailingGroupCount < IPV6_GROUP_COUNT) groups.push('0');
+    const trailingFieldCount = afterZeros === '' ? 0 : afterZeros.split(':').length;
+    while (fields.length + trailingFieldCount < IPV6_FIELD_COUNT) fields.push('0');
   }
-  return groups.slice(0, IPV6_NETWORK_GROUP_COUNT).join(':');
+  return fields.slice(0, IPV6_NETWORK_FIELD_COUNT).join(':');
 }
 
 /**

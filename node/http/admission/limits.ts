@@ -9,7 +9,7 @@ import type { PoolOptions } from './pool.ts';
 
 const MIB = 1_048_576;
 
-/** The number is a guess. A connection costs about 20 KB. A proxy keeps hundreds open, and a flood opens thousands. */
+/** A connection costs about 20 KB. A proxy keeps hundreds open, and a flood opens thousands. The limit is a guess. */
 const MAX_CONNECTIONS = 4_224;
 /**
  * The share of connections that ordinary requests cannot occupy, so that health probes and members (the other nodes of
@@ -27,6 +27,7 @@ const STREAM_SHARES = { ownerShare: 1 / 2, reservedShare: 1 / 8 };
  * The options of each pool. Besides the capacity, they are:
  *
  * - `ownerShare`: the fraction of the capacity that one client (an "owner") may hold.
+ * - `reservedShare`: the fraction of the capacity that only operators may use.
  * - `maxQueueLength` and `maxWaitMs`: how many requests may wait for room, and for how long. By default, none may wait.
  * - `maxStallMs`: how long a request may hold its part without making progress while other requests are waiting.
  * - `isPaced`: after work that blocks the event loop, the pool admits nothing for as long as that work took.
@@ -48,10 +49,7 @@ const POOLS = {
   eventStreams: { capacity: 64, ...STREAM_SHARES },
   /** Clients of `/api/lattice/watch`. Each client may need 80 KiB. The capacity is a guess. */
   watchers: { capacity: 256, ...STREAM_SHARES },
-  /**
-   * Reads with a Merkle proof. Such a read waits for the current flush to disk. In the meantime it holds 3 MB if its
-   * key has sixteen large conflicting values.
-   */
+  /** Reads with a Merkle proof. Such a read waits for the current flush to disk, and holds up to 3 MB meanwhile. */
   proofs: { capacity: 16, maxQueueLength: 4_096, maxWaitMs: 10_000 },
 
   // The capacities of these pools are bytes of memory.

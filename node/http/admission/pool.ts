@@ -69,7 +69,7 @@ interface Waiter {
   readonly finishWaiting: (lease: Lease | null) => void;
 }
 
-/** The longest pause of a paced pool. If a holder's work seems to take longer, unrelated work was measured too. */
+/** The longest pause of a paced pool. It is limited because the measured time may include unrelated work. */
 const MAX_PAUSE_MS = 50;
 /** A pool that is over capacity evicts down to this fraction of its capacity, so that it is not full again at once. */
 const EVICTION_TARGET_SHARE = 0.75;
@@ -194,7 +194,7 @@ export class Pool {
   }
 
   /**
-   * Stops granting leases until the new holder's work is done, and then for as long again as that work took.
+   * Stops granting leases while the new holder works. If the work takes 10 ms, the pause lasts another 10 ms.
    *
    * The event loop accepts only one connection per turn. The pause gives the loop many short turns, without which new
    * clients would wait for seconds.

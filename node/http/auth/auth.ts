@@ -10,14 +10,9 @@
  * - If no token is configured, a browser may write only from a page that this node has served. Any other page could
  *   make the browser call the loopback address (CSRF). This includes the pages of other programs on this machine.
  *
- * In DNS rebinding, an attacker points the domain of a web page at this node's address. The Host and Origin headers
- * then both name the attacker's domain, so the fact that they match proves nothing.
- *
- * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. To prevent DNS rebinding, a
- * read without a token is refused if its Host header has an unknown name.
- *
- * In this folder, tokens.ts verifies tokens, read-rights.ts maps paths to the rights that they need, host-names.ts
- * checks the Host header, and access-recheck.ts repeats the checks after the settings have been reloaded.
+ * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. A read without a token is
+ * refused if its Host header has an unknown name. This prevents DNS rebinding, in which an attacker points the domain
+ * of a web page at this node's address.
  */
 import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
@@ -35,10 +30,7 @@ import {
   type ConfiguredTokens,
 } from './tokens.ts';
 
-/**
- * The rights of a client that may write to a node without configured tokens. `holder` is the client's name in the audit
- * log.
- */
+/** The rights that a permitted writer gets if no token is configured. The audit log shows `holder` as its name. */
 const RIGHTS_WITHOUT_TOKENS: Rights = { ...FULL_RIGHTS, holder: 'nobody: there are no tokens' };
 
 /** Matches the names of the headers that proxies and CDNs add to identify the original client. */
@@ -164,6 +156,7 @@ export function createWriteAccessChecks(
   options: WriteAccessOptions,
 ): WriteAccessChecks {
   const authenticateWriter = (request: IncomingMessage): Rights => {
+    // The marker below names a statement that tests replace to plant a bug (see gate/byzantine/edits.ts).
     // mutation point: check-writer
     if (hasTokens(tokens)) return authenticate(request, tokens);
     assertCanWriteWithoutToken(request, options);
@@ -239,9 +232,8 @@ function authenticate(request: IncomingMessage, tokens: ConfiguredTokens): Right
  * Returns the rights of the client's token or certificate, or null if the client has no valid credentials. A token
  * takes precedence over a certificate.
  *
- * A browser presents its client certificate on behalf of any web page. The certificate therefore counts only for a page
- * that came from this node over loopback. Even the node's own page `/docs` needs a token to write if it was opened
- * under another host name.
+ * A browser sends its client certificate on behalf of any web page, including an attacker's page. The certificate is
+ * therefore ignored if the request comes from an untrusted page.
  */
 function findClientRights(request: IncomingMessage, tokens: ConfiguredTokens): Rights | null {
   const bearerToken = findBearerToken(request);
@@ -319,7 +311,10 @@ function isFromUntrustedPage({ headers }: IncomingMessage): boolean {
   return origin !== undefined && !isSameLoopbackOrigin(origin, host);
 }
 
-/** Returns whether the page's origin is the host to which the request was sent, and that host is a loopback address. */
+/**
+ * Returns whether the page's origin is the host to which the request was sent, and that host is a loopback address.
+ * Equal names alone are not enough, because after DNS rebinding both headers name the attacker's domain.
+ */
 function isSameLoopbackOrigin(origin: string, hostHeader: string): boolean {
   const originUrl = URL.parse(origin);
   if (originUrl === null) return false;

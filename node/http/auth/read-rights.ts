@@ -60,7 +60,7 @@ export function canReadPath(rights: Rights, request: IncomingMessage, path: stri
 /**
  * Returns whether a request to `STATE_PATH` is for the Merkle root (the hash of the whole state) rather than for a
  * listing of keys. A request for the root can have only two parameters: `wait` waits for a change of the root, and
- * `note` adds a signed note of the root.
+ * `note` requests a signed statement of the root.
  */
 function isMerkleRootRequest(request: IncomingMessage): boolean {
   const parameterNames = [...parseQueryParameters(request).keys()];

@@ -94,8 +94,8 @@ export function sendProblem(response: ServerResponse, problem: HttpProblem): voi
   response.setHeader('Content-Type', PROBLEM_CONTENT_TYPE);
   response.setHeader('Content-Length', Buffer.byteLength(body));
 
-  // Node.js closes the connection in three cases. In the third case, the client expects `100 Continue` and has not
-  // received it. Such a client may have begun to send its body anyway.
+  // Node.js also closes the connection if the client still waits for `100 Continue`. Such a client may have begun to
+  // send its body anyway.
   const willCloseConnection =
     !response.shouldKeepAlive || problem.headers['Connection'] === 'close' || isWaitingForContinue(request);
   const isUploadUnfinished = !request.complete && !request.readableEnded;

@@ -50,8 +50,12 @@ export interface ApiCall {
  * these calls.
  */
 const AUTH_PROBLEMS: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
-/** The problems that result from the request headers `Aethel-Require` and `Aethel-Session`. */
+/**
+ * A client can require a node that is in contact with its cluster (header `Aethel-Require`), or a node that has the
+ * client's earlier writes (header `Aethel-Session`). Other nodes respond with these problems.
+ */
 const CONSISTENCY_PROBLEMS: readonly ProblemSlug[] = ['cut-off', 'behind-session'];
+/** The page `/problems` of a node explains each of these names. */
 const WRITE_PROBLEMS: readonly ProblemSlug[] = [
   ...CONSISTENCY_PROBLEMS,
   ...AUTH_PROBLEMS,
@@ -476,7 +480,7 @@ const COMMON_PROBLEMS: readonly ProblemSlug[] = [
 /** The paths that the node serves while it is starting. All other calls return the problem `starting` until then. */
 const PATHS_SERVED_DURING_START: ReadonlySet<string> = new Set(['/health', '/ready']);
 
-/** The paths that every client may read. Other reads may need a token (`AETHEL_API_READS`) or a known host name. */
+/** The paths that every client may read. Other reads may need a token, or a `Host` header that the node accepts. */
 const PUBLIC_PATHS: ReadonlySet<string> = new Set([
   ...PATHS_SERVED_DURING_START,
   '/openapi.json',

@@ -14,8 +14,8 @@ import { HttpProblem } from '../../errors.ts';
 import { isWaitingForContinue, describeValidationIssues } from '../middleware/problems.ts';
 
 /**
- * Matches `application/json` with an optional charset of UTF-8. The two runs of spaces are separated by the semicolon
- * on purpose. If both could match the same spaces, backtracking would take quadratic time.
+ * Matches `application/json` with an optional charset of UTF-8. When changing the pattern, never let two ` *` follow
+ * each other, because backtracking would then take quadratic time.
  */
 const JSON_CONTENT_TYPE_PATTERN = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 
@@ -200,7 +200,7 @@ function createIncompleteBodyProblem(): HttpProblem {
   );
 }
 
-/** The response closes the connection, because the rest of the body may never end. */
+/** Creates the error for an oversized body. Its response closes the connection, because the body may never end. */
 function createTooLargeProblem(maxBytes: number): HttpProblem {
   const detail = `The body is larger than the limit of ${maxBytes} bytes. Split the data into smaller requests.`;
   return new HttpProblem('too-large', detail, { headers: { Connection: 'close' } });

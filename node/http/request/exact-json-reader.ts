@@ -47,7 +47,7 @@ class ExactJsonReader {
 
   readValue(): unknown {
     this.#skipWhitespace();
-    switch (this.#text[this.#position]) {
+    switch (this.#text.charAt(this.#position)) {
       case '{':
         return this.#readObject();
       case '[':

@@ -47,7 +47,7 @@ export function parseJsonExactly(bytes: Uint8Array): ExactJson {
   }
 
   const isValueExact = !scan.needsExactReader && scan.memberCount === countMembers(value);
-  // The scan sends every body with a -0 to the exact reader, so JSON.stringify loses nothing here.
+  // JSON.stringify is safe here, because a body that contains -0 always sets `needsExactReader`.
   if (isValueExact) return { value, stringify: JSON.stringify };
   return { value: readExactJson(text), stringify: stringifyWithNegativeZero };
 }

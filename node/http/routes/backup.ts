@@ -93,7 +93,7 @@ async function streamBackup(
   const chunks = api.streamBackup(downloadedSequences);
 
   response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
-  // This header reports that the backup is incomplete, and its value gives the reason.
+  // A node that has run out of space may lack records. It then sends `Aethel-Incomplete` with the reason.
   const reasonNodeIsFull = 'full';
   if (isMissingRecords(api)) response.set('Aethel-Incomplete', reasonNodeIsFull);
   // A recovering node has lost records from its store, and may not have all of them back yet.
@@ -103,7 +103,7 @@ async function streamBackup(
     return;
   }
 
-  // A backup sends no heartbeats, but its client may stall for as long as the client of an event stream.
+  // The download is aborted if the client reads nothing for this long. Event streams use the same limit.
   const stallTimeoutMs = MAX_STALLED_HEARTBEATS * limits.streamHeartbeatMs;
   const download = new AbortController();
   response.once('close', () => download.abort());
@@ -128,7 +128,7 @@ async function streamBackup(
   }
 }
 
-/** Returns whether this node is full and therefore lacks records that other nodes have. */
+/** Returns whether this node has run out of space, and therefore lacks records that other nodes have. */
 function isMissingRecords(api: LatticeApi): boolean {
   return hasHealthCondition(api, 'missing_records');
 }

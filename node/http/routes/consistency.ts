@@ -20,8 +20,8 @@ import type { NodeId } from '../../protocol/ids.ts';
 const SESSION_WAIT_MS = 500;
 /**
  * Matches 1 to 64 comma-separated session tokens, with no comma at the end. A token has the form
- * `<author>.<runStart>.<from>.<to>`, and names the author's sequence numbers from `from` to `to`. The client uses
- * `runStart` to merge tokens (see `WriteSpan` in ports.ts).
+ * `<author>.<runStart>.<from>.<to>`, and names the author's sequence numbers from `from` to `to`. `runStart` is a
+ * further sequence number, which the client needs to merge tokens (see `WriteSpan` in ports.ts).
  */
 const SESSION_HEADER_PATTERN = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
 /** A response contains at most this many tokens, because nginx accepts only 4 KiB of response headers. */

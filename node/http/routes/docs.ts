@@ -101,7 +101,7 @@ function buildProblemPage(slug: ProblemSlug, language: Language): HtmlPage {
 }
 
 function getHelpText(slug: ProblemSlug, language: Language): string {
-  // The translations are in the same order as `LANGUAGES`.
+  // `PROBLEM_HELP` has one text per language, in the order of `LANGUAGES`.
   const translations = PROBLEM_HELP[slug];
   return translations[LANGUAGES.indexOf(language)] ?? '';
 }

@@ -11,9 +11,7 @@ import { passesCheck } from '../auth/access-recheck.ts';
 import { createStoppingProblem } from '../middleware/problems.ts';
 import type { RouteContext } from './context.ts';
 
-/**
- * The routes that stream a watch or a backup disconnect a client that reads nothing for this many heartbeat intervals.
- */
+/** A client of a watch or a backup is disconnected if it reads nothing for this many heartbeat intervals. */
 export const MAX_STALLED_HEARTBEATS = 4;
 
 /** Without these headers, proxies would delay events in order to buffer or compress them. */
@@ -50,7 +48,7 @@ export class EventStreams {
     if (isAdmitted) return;
 
     const poolOptions = admission.limits.pools[this.#poolName];
-    // An owner of places in the pool is an IP address.
+    // `perOwner` is the limit for one IP address, and `reserved` is the number of places for operators.
     const { perOwner, reserved } = getPoolShares(poolOptions);
     const unreservedCapacity = poolOptions.capacity - reserved;
     const detail =

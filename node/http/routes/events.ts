@@ -47,9 +47,9 @@ function streamEvents(
   };
   const statusJson = JSON.stringify(toStatusResponse(api.getStatus()));
 
-  // The subscription is made in the last line. For a HEAD request, the function returns before that.
+  // This stays undefined for a HEAD request, which gets no stream and therefore no subscription.
   let unsubscribe: (() => void) | undefined = undefined;
-  // Clients ignore comments. This one only keeps an idle connection open.
+  // Clients ignore the comments in an event stream. This comment only keeps an idle connection open.
   const sendHeartbeat = (): void => send(encodeComment('still here'));
   const onClose = (): void => unsubscribe?.();
   const isStreaming = streams.startStream(request, response, sendHeartbeat, onClose);

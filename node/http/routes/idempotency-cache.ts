@@ -1,15 +1,13 @@
 /**
  * Implements the request header `Idempotency-Key` for the routes that write keys. A client that has lost a response can
- * repeat its write with the same idempotency key. The node then sends the first response again. Without the header, the
- * node would write twice, or would refuse the repetition because of the first write (for example with If-Match, or for
- * a second DELETE).
+ * repeat its write with the same idempotency key. The node then sends the first response again, and does not write
+ * twice.
  *
  * The cache is bounded and lives only in this node's memory, so a restart clears it and other nodes do not have it.
- * Each API token has its own idempotency keys. When the cache is full, the token that uses the largest part of the
- * cache loses its oldest idempotency key.
+ * Each API token has its own idempotency keys.
  *
- * Requests that wrote nothing (a 4xx status, a bad clock, too few reachable nodes) are not cached, so the client may
- * try them again. Requests whose outcome is unknown because the store failed are not cached either.
+ * A request that wrote nothing is not cached, so the client may try it again. Neither is a request whose outcome is
+ * unknown because the store failed.
  *
  * @see draft-ietf-httpapi-idempotency-key-header
  */

@@ -213,7 +213,7 @@ class KeyReader {
       const [entry, proof] = await Promise.all([api.read(key, { isForProof: true }), api.createProof(key)]);
       sendEntry(entry, proof);
     } finally {
-      // The delay lets other requests run, and the connections of slow clients close, before the next proof is built.
+      // The lease is released only in the next turn of the event loop, so that other work can run between two proofs.
       setImmediate(() => lease.release());
     }
   }
@@ -468,8 +468,8 @@ function assertValidKey(key: string, limits: RouteLimits): void {
 
 /**
  * Refuses to write the keys `.` and `..`. Clients that follow the URL standard treat them as relative path segments,
- * even when they are encoded as `%2E`, so those clients could never read such a key. Such a key may still arrive from
- * another node. Listings then show the key, and a batch can delete it.
+ * even when they are encoded as `%2E`, so those clients could never read such a key. Deletes are not checked, so that
+ * such a key can be removed if it arrives from another node.
  */
 function assertNotDotSegment(key: string): void {
   if (key !== '.' && key !== '..') return;

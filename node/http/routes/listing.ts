@@ -61,8 +61,8 @@ export async function sendListingPage(
   assertCompatibleParameters(query);
   const selection = parseKeySelection(query);
 
-  // A listing implies that the keys which it omits do not exist. A node that has just started may lack keys, so it must
-  // first catch up with the cluster. `absence` names this requirement.
+  // A client concludes from a listing that all other keys are absent. A node that has just started may still lack keys,
+  // so it must catch up with the cluster before it reports any 'absence'.
   await api.waitUntilCaughtUp('absence');
 
   // `sendPage` limits the memory that all pages in progress use together.
@@ -97,7 +97,7 @@ export function isLenientHandlingPreferred(request: Request): boolean {
 }
 
 function assertCompatibleParameters(query: StateQuery): void {
-  // These two parameters belong to the plain request for the state's summary, which has the same path.
+  // Without `entries=1`, this path returns a summary of the state. `wait` and `note` apply only to that summary.
   if (query.wait !== undefined || query.note !== undefined) {
     throw createBadQueryProblem('wait and note cannot be combined with entries=1.');
   }

@@ -5,7 +5,7 @@
  * - force the use of a lung (one of the node's two transports, P2P or HTTP),
  * - admit and revoke members (the nodes of the cluster),
  * - take this node out of the cluster,
- * - acknowledge a gap in the audit log, which means giving a reason why lines are missing or changed.
+ * - record why lines of the audit log are missing or changed (a "gap").
  */
 import type { Request, Response, Router } from 'express';
 import type { z } from 'zod';
@@ -42,8 +42,8 @@ export function createNodeRouter(context: RouteContext): Router {
         success: true,
         peer_id: status.peerId,
         listen_addrs: [...status.p2p.listenMultiaddrs],
-        // The incarnation is a random id that changes whenever the store loses records. It is null if that has never
-        // happened.
+        // The incarnation is a random id that changes whenever the store loses records. It is null until the first
+        // loss.
         ...(incarnation === null ? {} : { incarnation }),
         time: Date.now(),
       });
@@ -82,8 +82,7 @@ export function createNodeRouter(context: RouteContext): Router {
       const outcome = await changeMembership(api, body);
       if (!outcome.ok) throw new HttpProblem('bad-request', outcome.reason);
 
-      // The body is either an action (`word`) with a list of nodes, or a list of signed certificates. The audit log
-      // gets the first form in full, but only the number of certificates.
+      // `changeMembership` describes the two forms of the body. For certificates, only their number is logged.
       const auditDetail = 'word' in body ? body : { certificates: body.certificates.length };
       recordOperatorAction(request, operatorName, 'members', auditDetail);
       response.json({ success: true, admitted: api.getStatus().members.admitted ?? 0 });

@@ -84,7 +84,7 @@ export function createStateHandler(context: RouteContext): RequestHandler {
   return async (request, response) => {
     const query = parseQuery(request, StateQuery);
     if (query.entries === '1') {
-      // A client can demand in its headers that the node has the client's earlier writes. The listing waits for them.
+      // The request's headers may name earlier writes of the client. The listing waits until the node has those writes.
       await runWhenConsistent(api, response, () => sendListingPage(context, response, query));
       return;
     }

@@ -32,7 +32,7 @@ export function toStatusResponse(
     ...(status.zone === null ? {} : { zone: status.zone }),
     enabled: status.p2p.enabled,
     started: status.p2p.started,
-    // This field and `http_sync_enabled` are always true. Every build contains libp2p, and HTTP cannot be switched off.
+    // `libp2p_available` and `http_sync_enabled` are constant. Every build contains libp2p, and HTTP is always on.
     libp2p_available: true,
     error: status.p2p.error,
     http_sync_enabled: true,
@@ -113,7 +113,7 @@ export function formatReplacedRecords(replacedRecords: readonly RecordSummary[])
     remainingBytes -= Buffer.byteLength(value ?? '');
     const jsonWithoutValue = JSON.stringify(toRecordSummaryResponse(record));
 
-    // The empty string stands for a value that is lost, or that a large batch has omitted. Null stands for a delete.
+    // The value is an empty string if it is lost, or if it was omitted from the result of a large batch.
     const isValueUnavailable = value === '';
     if (remainingBytes < 0 || isValueUnavailable) return jsonWithoutValue;
 

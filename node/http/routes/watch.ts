@@ -23,15 +23,17 @@ import { WatchQuery } from '../schemas.ts';
  */
 const CHUNK_BYTES = 16_384;
 /**
- * The maximum number of chunks that are built in one turn of the event loop. That many take about 2 ms. The limit lets
- * other requests run, however many clients are watching.
+ * The maximum number of chunks that are built in one turn of the event loop. Building 16 chunks normally takes about 2
+ * ms. The limit lets other requests run, however many clients are watching.
  */
 const MAX_CHUNKS_PER_TURN = 16;
-/** A turn also ends after this time, because a single chunk can take this long under a heavy write load. */
+/**
+ * The time limit for building chunks in one turn. It matters under a heavy write load, when chunks are slow to build.
+ */
 const MAX_TURN_MS = 8;
 /**
- * How often a stream reports that this node is cut off, which means that it reaches no other node. The node itself
- * needs about as long to notice that state.
+ * How often a stream reports that this node is cut off, which means that it reaches no other node. The node needs about
+ * a second to notice that it is cut off, so more frequent reports would not help.
  */
 const CUT_OFF_REPORT_INTERVAL_MS = 1_000;
 
@@ -145,8 +147,8 @@ class WatchStream {
 
     // The first chunk is built before the headers are flushed, so that a failure can still become an error response.
     this.#sendNextChunk();
-    // If there were no events, the client still needs a cursor. Otherwise a client that began with `now` would begin
-    // with `now` again after reconnecting, and would miss the changes in between.
+    // Even if there were no events, the client needs a cursor. Without one, a client that watches only future changes
+    // would miss the changes that happen while it reconnects.
     if (!this.#isSending) response.write(encode({ id: this.#watch.cursor }));
     response.flushHeaders();
   }

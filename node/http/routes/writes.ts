@@ -35,7 +35,10 @@ const ZONES_PREFIX = 'zones:';
 const MAX_QUOTED_KEY_LENGTH = 80;
 const MAX_QUOTED_DETAIL_LENGTH = 300;
 
-/** For each limit on stored records: the words for the error message, the field of the response, and the setting. */
+/**
+ * The two limits on stored records. `location` completes the error message, `field` names a field of the response, and
+ * `setting` is the environment variable that sets the limit.
+ */
 const STORAGE_LIMIT_DESCRIPTIONS = {
   memory: { location: 'of memory', field: 'state_bytes', setting: 'AETHEL_STATE_BYTES_MAX' },
   store: { location: 'in the store', field: 'store_bytes', setting: 'AETHEL_STORE_BYTES_MAX' },
@@ -57,8 +60,9 @@ export function parseAckDemand(
   const timeoutMs = query.timeout_ms === undefined ? DEFAULT_ACK_TIMEOUT_MS : Number(query.timeout_ms);
 
   if (query.signatures === '1') {
-    // Signed acknowledgements also list the versions of other clients' writes. A version is a hash of key and value, so
-    // it would let this client test guesses about those writes. The client must therefore be allowed to read all keys.
+    // Signed acknowledgements may also list the versions of other clients' writes. A version is a hash that covers the
+    // key and the value, so this client could use it to confirm a guess of them. The client must therefore be allowed
+    // to read all keys.
     assertCanReadAllKeys(request);
     return { ...parseQuorum(quorum), timeoutMs, withSignatures: true };
   }
@@ -93,15 +97,16 @@ export async function performWrite(
   const outcome = await api.write(entries, precondition, ackDemand, parseDeadline(request));
   if (outcome.ok) return outcome;
 
-  // A session token (see consistency.ts) makes the client's later reads wait for its write. Two kinds of failure return
-  // such tokens too, because they may have had an effect. A write with too few acknowledgements has been stored. A
-  // delete that finds no value may be the retry of a delete that succeeded.
+  // The response to a write carries a session token, which makes the client's later reads wait for that write (see
+  // consistency.ts). The token must also cover two kinds of failed write:
+  // - A write with too few acknowledgements, because it has been stored anyway.
+  // - A delete that finds no value, because an earlier attempt of the same delete may have succeeded.
   const lacksAcknowledgements = outcome.reason === 'acks';
   const mayBeRetriedDelete = outcome.reason === 'not-found' && entries.length === 1;
-  const effectiveEntries = lacksAcknowledgements || mayBeRetriedDelete ? entries : [];
+  const entriesForSessionToken = lacksAcknowledgements || mayBeRetriedDelete ? entries : [];
 
   const problem = toWriteProblem(request, outcome);
-  throw problem.copyWithHeaders(buildSessionHeader(api, request, effectiveEntries));
+  throw problem.copyWithHeaders(buildSessionHeader(api, request, entriesForSessionToken));
 }
 
 /** Returns the JSON field `acks` of a successful write, followed by the signed acknowledgements if there are any. */

@@ -43,7 +43,7 @@ export const JsonValue = z
   .refine((value) => value !== undefined, 'is required')
   .describe(`Any JSON, at most ${MAX_VALUE_BYTES} bytes of text.`);
 
-/** The lung that carries data between nodes now. A lung is one of the node's two transports, libp2p (P2P) or HTTP. */
+/** The lung that is currently in use between nodes. A lung is one of the node's two transports, P2P or HTTP. */
 export const SyncModeSchema = z.enum(['P2P', 'HTTP', 'NONE']);
 
 export const ForcedModeSchema = z

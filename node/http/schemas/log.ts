@@ -1,8 +1,11 @@
 /**
  * Defines the query and the response of `GET /api/lattice/log`, which lets clients audit what a node has written.
  *
- * A commit is a group of records that the node signs together. The node keeps its own commits in an append-only Merkle
- * log, as in Certificate Transparency (RFC 6962). A checkpoint is the signed size and root hash of that log.
+ * A commit is a group of records that the node signs together, and the commit's statement is the data that it signs.
+ * The node keeps its own commits in an append-only Merkle log, as in Certificate Transparency (RFC 6962).
+ *
+ * A checkpoint is the size and root hash of that log. It is published as a "signed note", which is a standard text
+ * format for signed messages.
  */
 import * as z from 'zod';
 import { PeerId } from './fields.ts';

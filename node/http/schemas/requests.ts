@@ -13,7 +13,7 @@ export const MAX_BATCH_ENTRIES = 1000;
 
 /**
  * How long a write waits by default for other members of the cluster to acknowledge it. The value is an estimate. It
- * leaves enough time for the node to fail over from the P2P transport to HTTP twice.
+ * is more than twice the time that a node needs to switch from its P2P transport to HTTP.
  */
 export const DEFAULT_ACK_TIMEOUT_MS = 5000;
 const MAX_ACK_TIMEOUT_MS = 60_000;
@@ -77,13 +77,14 @@ export const DeletePrefixRequest = z.strictObject({
   after: Key.nullish().describe('The `next_after` of the previous response.'),
 });
 
-/** One request may name as many members as a node's store can remember. */
+/** A node can store this many members, so one request may name all of them. */
 const MAX_MEMBERS_PER_REQUEST = 4096;
 
 /**
- * The body of a request that admits or removes members of the cluster. If the cluster has an operator's key, the body
- * holds certificates that were signed with that key. Otherwise, the field `word` holds the action that the node applies
- * to the listed members.
+ * The body of a request that admits or removes members of the cluster. It has one of two forms:
+ *
+ * - A cluster with an operator's key takes `certificates` that were signed with that key.
+ * - Any other cluster takes an action (`word`) and the `members` to apply it to.
  */
 export const MembersRequest = z.union([
   z.strictObject({
@@ -107,7 +108,7 @@ export const MembersRequest = z.union([
   }),
 ]);
 
-/** The body of a request that records that an operator restores the cluster from a backup. */
+/** The body of a request that logs a restore from a backup. The root is the Merkle root of the backup's state. */
 export const RestoreRequest = z.strictObject({
   merkle_root: Digest.describe('The root in the backup.'),
   peer_id: PeerId.describe('The node that signed the root.'),
@@ -276,7 +277,7 @@ export const BackupQuery = z.strictObject({
     .optional(),
 });
 
-/** The query of the route that forces the node to use one lung, which is one of its two transports. */
+/** The query of the route that selects the node's transport. The API calls the two transports "lungs". */
 export const SwitchQuery = z.strictObject({
   mode: z
     .enum(['p2p', 'http', 'auto'], 'must be p2p, http or auto')

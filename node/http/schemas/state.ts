@@ -94,6 +94,7 @@ const ProofResponse = z.object({
       version: z.literal(1),
       // Unlike the siblings of a record, these are hashes: those of the neighbouring subtrees on each level.
       siblings: z.array(z.array(Sha256Hex)),
+      // The contents of the bucket (a leaf of the Merkle trie): each key's hash, and the ids of its records.
       entries: z.array(z.object({ path: Sha256Hex, ids: z.array(Sha256Hex) })),
     })
     .describe(
@@ -110,7 +111,7 @@ const proofField = ProofResponse.optional().describe(
 export const EntryResponse = z.object({
   success: z.literal(true),
   ...entryFields,
-  // This identifies the responding node's store, and changes whenever that store loses records.
+  // `incarnation` identifies the responding node's store, and changes whenever that store loses records.
   incarnation: Incarnation,
   proof: proofField,
 });

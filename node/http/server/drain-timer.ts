@@ -14,8 +14,8 @@ const MIN_QUIET_PERIOD_MS = 250;
 const QUIET_PERIOD_PER_WRITE_MS = 10;
 
 /**
- * The longest quiet period, which equals the time that a stopping node waits by default. If the gap between two writes
- * is longer than this, the quiet period starts again from its minimum.
+ * The longest quiet period. By default, a stopping node waits no longer than this anyway. If the gap between two writes
+ * is longer, the quiet period starts again from its minimum.
  */
 const MAX_QUIET_PERIOD_MS = 2_000;
 

@@ -39,8 +39,8 @@ export interface HttpServerOptions extends LimitOverrides {
   /** The port to listen on. With 0, the system chooses a free port. */
   readonly port: number;
   /**
-   * How long running requests may take to finish when the server closes. The default of 2,000 ms is an estimate, chosen
-   * to stay below the 5 s within which a container must stop.
+   * How long running requests may take to finish when the server closes. The default is 2,000 ms, which is an estimate.
+   * The node's whole shutdown must fit into 5 s when it runs in a container.
    */
   readonly drainMs?: number;
   /**
@@ -57,6 +57,7 @@ export const SETTINGS_RELOADED_EVENT = 'reloaded';
 
 const DEFAULT_DRAIN_MS = 2000;
 const DEFAULT_REQUEST_TIMEOUT_MS = 30_000;
+/** How long an idle connection stays open for a further request. */
 const KEEP_ALIVE_TIMEOUT_MS = 65_000;
 
 /** While the server closes, it looks for connections that have become idle at this interval. */
@@ -124,7 +125,7 @@ export class HttpServer {
         joinDuplicateHeaders: true,
         // This server checks for the Host header itself, because Node.js would refuse the request with an empty body.
         requireHostHeader: false,
-        // A request without a body skips the life cycle of a stream, and so emits neither `end` nor `close`.
+        // This saves work for a request without a body. Such a request then emits neither `end` nor `close`.
         optimizeEmptyRequests: true,
       },
       (request, response) => this.#handleRequest(request, response, null),
@@ -251,9 +252,10 @@ export class HttpServer {
 
   /** Passes all further requests to the app. Call this method only once. */
   attachApp(app: ServedApp): void {
-    // Express sets the prototype of each request and response to `app.request` and `app.response`, and such changes
-    // slow down all HTTP code in Node.js. They become unnecessary if the objects are created with the right prototypes.
-    // See "Overriding the Express API" in the Express guide.
+    // Express normally changes the prototype of each request to `app.request`, and likewise for responses. Changing
+    // prototypes slows down all HTTP code in Node.js. So the prototypes of this server's own classes become
+    // `app.request` and `app.response`, and Express has nothing left to change. See "Overriding the Express API" in the
+    // Express guide.
     const requestPrototype = this.#RequestClass.prototype;
     const responsePrototype = this.#ResponseClass.prototype;
     app.request = Object.setPrototypeOf(requestPrototype, app.request) as Express['request'];
@@ -302,12 +304,13 @@ export class HttpServer {
   async waitUntilDrained(timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
-      // Requests may be waiting unread after a long turn of the event loop. The first wait only finishes the current
-      // turn, so a second wait is needed for a complete turn, in which the sockets are read.
+      // Let the event loop read any requests that are waiting in the sockets. The first wait only finishes the current
+      // turn of the loop, and the second wait lasts for a complete turn.
       await waitForNextTurn();
       await waitForNextTurn();
 
-      // Each new write postpones `drainedAt`, so the loop checks it again after sleeping.
+      // `drainedAt` is the estimated time when the last writing client has left. Each new write postpones it, so the
+      // loop checks it again after sleeping.
       const remainingMs = Math.min(this.#drainTimer.drainedAt, deadlineMs) - performance.now();
       if (remainingMs <= 0) return;
       await sleep(remainingMs);

@@ -1,17 +1,15 @@
 /**
- * Detects a duplicate identity, which means that two running processes use the same node key. That happens when a state
- * directory is copied, or when a machine is restored while its original still runs. Both processes would then write
- * different records under the same sequence numbers. The client and the server of the HTTP transport pass the headers
- * of all messages between members (the nodes of the cluster) through this detector.
+ * Detects that two running processes use the same node key, and thus the same identity. That happens if a state
+ * directory is copied. Both processes would then write different records under the same sequence numbers.
  *
- * Each process generates a random instance id at startup, and announces the id in every request and response. A member
- * that sees two instances of one identity forwards each instance's announcement to the other instance.
+ * Each process is an *instance* of its identity, and has a random instance id. It announces that id in a header of
+ * every HTTP request and response. A member (a node of the cluster) that sees two instances of one identity forwards
+ * each instance's announcement to the other instance.
  *
- * An announcement alone proves nothing, because its process may have been killed since. The proof is a statement that
- * is signed with the shared node key: "I am instance X, I started at time T, and I have observed instance Y". Only a
- * process that had the key after Y started can sign this statement, so neither a restart nor a replayed packet can
- * produce it. When Y receives the statement, Y therefore knows that another process is alive. The process that started
- * later then stops writing. Both processes compare the same signed start times, so they reach the same decision.
+ * An announcement alone proves nothing, because its process may have been killed since. The proof is a *statement*,
+ * signed with the node key: "I am instance X, I started at time T, and I have observed instance Y". X can sign this
+ * only after Y has started. So when Y receives the statement, it knows that X is not just an earlier run of itself. The
+ * instance that started later then stops writing.
  *
  * An announcement consists of these fields, separated by spaces:
  *
@@ -225,8 +223,8 @@ export class DuplicateIdDetector {
       instance.signatures.set(observedInstanceId, signature);
       hasNewInformation = true;
 
-      // Mutual statements prove that each instance was alive after the other had started. A single statement proves
-      // nothing here: after a restart, the new process may sign a statement about its own previous run.
+      // A third node needs statements in both directions as proof. One is not enough, because a restarted process may
+      // sign a statement about its own previous run.
       const areStatementsMutual = observedInstance.signatures.has(announcement.instanceId);
       const isPairKnown = instance.isKnownDuplicate && observedInstance.isKnownDuplicate;
       if (!areStatementsMutual || isPairKnown) continue;
@@ -310,8 +308,8 @@ export class DuplicateIdDetector {
     const [leastRecentId] = instances.keys();
     if (instances.size >= MAX_INSTANCES_PER_IDENTITY && leastRecentId !== undefined) {
       instances.delete(leastRecentId);
-      // The statements about the evicted instance are deleted too. Receivers ignore an announcement that has too many
-      // statements.
+      // Delete the statements about the evicted instance too. Otherwise an announcement would grow too long, and its
+      // receivers would ignore it.
       instance.signatures.delete(leastRecentId);
       for (const otherInstance of instances.values()) otherInstance.signatures.delete(leastRecentId);
     }

@@ -276,7 +276,8 @@ export class HttpLung implements Lung {
       target: path,
       timeoutMs: this.#responseTimeoutMs,
     });
-    // `run` registers the request, so that `stop` can abort it. It does not return the task's result.
+    // `run` registers the request, so that `stop` can abort it. `run` returns nothing, so a promise carries the
+    // outcome.
     const { promise: outcomePromise, resolve } = Promise.withResolvers<RequestOutcome>();
     this.#runningRequests.run(request, async () => {
       resolve(await this.#sendProbe(endpoint, request));
@@ -415,8 +416,7 @@ export class HttpLung implements Lung {
         return outcome.reason;
       case 'failed':
       case 'unauthenticated':
-        // A proxy's status 413 reveals nothing about the member. The next request will be smaller, and will show
-        // whether the member responds.
+        // If a proxy has refused the request as too large, the member is not to blame, so no failure is recorded.
         if (isRegistered && !wasRefusedAsTooLarge(outcome))
           this.#endpointRegistry.recordFailure(endpoint, outcome);
         return outcome.reason;

@@ -1,6 +1,7 @@
 /**
  * Defines the parts of the HTTP protocol between members (the nodes of a cluster) that both the client and the server
- * need: the paths, the headers inside the encrypted messages, and the derivation of keys. ADR 40 describes the design.
+ * need: the paths, the headers inside the encrypted messages, and the derivation of keys. Decision record 40 in
+ * docs/adr/ describes the design.
  */
 import { hkdfSync } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -29,8 +30,8 @@ type StateFlagName = (typeof FLAG_SUFFIXES)[number][0];
 export type StateFlags = Readonly<Partial<Record<StateFlagName, boolean>>>;
 
 /**
- * The header with the sender's wall clock, in ms since the epoch. It is the raw system time, because receivers compare
- * it with their own clocks and must notice when the sender's clock is changed.
+ * The header with the sender's system time, in ms since the epoch. The time is not corrected in any way, because
+ * receivers use it to notice that the sender's clock is wrong or has been changed.
  */
 export const WALL_CLOCK_HEADER = 'aethel-wall';
 
@@ -73,8 +74,8 @@ export function deriveMemberKey(clusterKey: Uint8Array): MemberKey {
 /**
  * Returns whether a request is a POST to the sync path, to which members send all their encrypted requests.
  *
- * The HTTP server exempts such a request from TLS and lets it use reserved connections. This function must therefore
- * return true only for requests that the handlers in server/ either authenticate or refuse.
+ * The HTTP server accepts such a request without TLS, and on connections that are reserved for members. Widen this test
+ * only to requests that the handlers in server/ authenticate.
  */
 export function isSyncRequest({ method, url }: IncomingMessage): boolean {
   return method === 'POST' && url === SYNC_PATH;

@@ -11,10 +11,7 @@ import type { Proxies } from './client/proxies.ts';
 
 /** The options that depend on the deployment. */
 export interface HttpLungSettings {
-  /**
-   * The base URLs of members. The lung never gives up probing them. A URL that turns out to lead to this node itself is
-   * probed only once per `addressForgetMs`.
-   */
+  /** The base URLs of members. The lung never stops probing them. */
   readonly urls: readonly string[];
   /** The proxies through which members are reached. By default there are none. */
   readonly proxies?: Proxies;
@@ -23,9 +20,9 @@ export interface HttpLungSettings {
 /** The timeouts and limits of the client side. */
 export interface HttpLungTuning {
   /**
-   * The time allowed for connecting and receiving a response, in addition to the wait of a long poll. It bounds how
-   * long it takes to notice that packets are being dropped. The default is 1,000 ms. A higher value delays the switch
-   * to another URL of the member.
+   * The time allowed for connecting and receiving a response. A long poll gets this time on top of its own waiting
+   * time. The default is 1,000 ms. With a higher value, the lung takes longer to notice a dead URL and to switch to
+   * another URL of the member.
    */
   readonly responseTimeoutMs: number;
   /**
@@ -44,8 +41,9 @@ export interface HttpLungTuning {
    */
   readonly maxConsecutiveFailures: number;
   /**
-   * A discovered URL is forgotten if it has not responded for this long. A URL that led to this node itself is tried
-   * again after this time. The default is 600,000 ms, as for the addresses of the libp2p transport.
+   * A URL that the lung has discovered by itself is forgotten if it has not responded for this long. This is also the
+   * pause between two probes of a URL that leads back to this node. The default is 600,000 ms, as for the addresses of
+   * the libp2p transport.
    */
   readonly addressForgetMs: number;
   /**
@@ -93,7 +91,7 @@ export const HTTP_LUNG_DEFAULTS: HttpLungTuning = {
 
 /**
  * The limit on concurrent probes and other low-priority requests while the node is not overloaded. The value is an
- * estimate. It takes 64 unresponsive hosts to delay the other probes by a second.
+ * estimate. If this many hosts are unresponsive, the other probes must wait for one response timeout.
  */
 export const MAX_CONCURRENT_PROBES = 64;
 

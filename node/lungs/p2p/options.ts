@@ -36,25 +36,22 @@ export interface P2pTuning {
    */
   readonly startTimeoutMs: number;
   /**
-   * The delay between the first two dials of an address. Each failure multiplies the delay by 1.5. With the default of
-   * 250 ms, the end of a network outage was measured to be noticed within 0.05 to 0.3 s.
+   * The delay between the first two dials of an address. Each failure multiplies the delay by 1.5. The default is 250
+   * ms, with which a node noticed the end of a network outage within 0.3 s.
    */
   readonly minRedialDelayMs: number;
   /**
    * The longest delay between two dials of an address. It bounds how long the end of a long network outage goes
-   * unnoticed. The default is 1,000 ms, which is about the interval at which TCP repeats a SYN packet.
-   *
-   * There is one exception. If a connected member claims to have an address, the dials that verify this claim are less
-   * frequent (see peers/address-book.ts).
+   * unnoticed. The default is 1,000 ms. Dials that only verify the address of an already connected member may be less
+   * frequent.
    */
   readonly maxRedialDelayMs: number;
   /**
-   * The times within which the remote process must respond to a dial, which takes two round trips. An address that has
-   * never responded is tried with each value in turn. Any other address gets the smallest value that was sufficient
-   * before.
+   * The timeouts for the remote process's first response to a dial. Successive dials of a new address cycle through
+   * this list. Once an address has responded, its dials use the smallest value that was sufficient.
    *
-   * The default is 500, 1,000, 500 and 2,000 ms. Distant or slow peers need the long timeouts. The short timeouts speed
-   * up the recovery from a network outage, because a dial that begins during the outage is lost.
+   * The default is 500, 1,000, 500 and 2,000 ms. Distant or slow peers need the long timeouts. The short ones speed up
+   * the recovery from a network outage, because a dial that begins during the outage is lost.
    */
   readonly dialTimeoutsMs: readonly [number, ...number[]];
   /**
@@ -83,17 +80,15 @@ export interface P2pTuning {
   /** The maximum number of addresses that are accepted when a peer announces where it listens. The default is 4. */
   readonly maxAddressesPerPeer: number;
   /**
-   * The interval of gossipsub's heartbeat, in which it maintains its mesh of forwarding peers. The default is 1,000 ms.
-   * With 200 ms, the cost of an idle node rose by one seventh.
-   *
-   * Two repairs wait for the next heartbeat: adding a peer to the mesh if its subscription arrived late, and reopening
-   * a gossip stream that a link has lost. In the meantime, new records are still sent directly to every linked member.
+   * The interval at which gossipsub maintains its mesh of forwarding peers and reopens lost streams. The default is
+   * 1,000 ms. A shorter interval costs idle CPU time (one seventh more at 200 ms). It gains little, because new records
+   * are sent directly to every linked member anyway.
    */
   readonly gossipHeartbeatMs: number;
   /**
    * A new connection is closed unless gossip works in both directions within this time. Each such failure doubles the
-   * time. The default is 750 ms, because setting up gossip on a connection took 100 to 450 ms on an overloaded machine.
-   * A higher value delays the next attempt: with 3,000 ms, one in three restarts had a link that came up 3 s late.
+   * time. The default is 750 ms, because the set-up took up to 450 ms on an overloaded machine. A higher value delays
+   * the retry after a failed set-up.
    */
   readonly minGossipTimeoutMs: number;
   /** The upper limit for doubling `minGossipTimeoutMs`. The default of 3,000 ms is enough for several handshakes. */

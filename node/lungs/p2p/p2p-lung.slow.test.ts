@@ -251,7 +251,7 @@ describe('starting', () => {
         return recorded;
       };
       const a = await make(1, []);
-      const b = await make(2, [...a.lung.listenMultiaddrs(), '/ip4/127.0.0.1/tcp/9']);
+      const b = await make(2, [...a.lung.getListenMultiaddrs(), '/ip4/127.0.0.1/tcp/9']);
       await linked(a, b);
       a.lung.perform({ type: 'beat', peer: b.id, beacon: beaconOf('a', 1) });
       a.lung.perform({ type: 'send-request', peer: b.id, exchange: 1, bytes: new Uint8Array(9), timeoutMs: 60000 });

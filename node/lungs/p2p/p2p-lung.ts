@@ -253,6 +253,7 @@ export class P2pLung implements Lung {
    * @param source The member that supplied the address. Omit it for an address from the settings or from DNS.
    */
   addAddress(address: string, isReportedByPeer = false, source?: NodeId): void {
+    // The address book calls a second-hand address `told`, and any other discovered address `found`.
     this.#addToAddressBook(address, isReportedByPeer ? 'told' : 'found', source);
     this.#components?.dialer.wake();
   }
@@ -312,12 +313,15 @@ export class P2pLung implements Lung {
     return this.#addressBook.listPeerAddresses(peer);
   }
 
-  /** Returns the addresses at which a member has responded or which it has announced itself, without the peer id. */
+  /**
+   * Returns the addresses at which a member has responded, and those that it has announced itself. The peer id at the
+   * end of each address is left out.
+   */
   listSelfReportedEndpoints(peer: NodeId): readonly string[] {
     return this.#addressBook.listSelfReportedEndpoints(peer);
   }
 
-  /** Returns the peers that this node's gossip reaches directly, whether or not they are in gossipsub's mesh. */
+  /** Returns the peers to which this node can send gossip directly. */
   listGossipPeers(): readonly NodeId[] {
     return this.#components?.gossip.listSubscribers() ?? [];
   }
@@ -519,7 +523,8 @@ export class P2pLung implements Lung {
           this.#emit({ type: 'gossip', peer, bytes });
         },
         canForward: () => this.#dependencies.hasMemberList?.() ?? true,
-        // A view is bounded if it is limited to some members. `has(null)` tests whether it includes even unknown nodes.
+        // A bounded view is limited to some members. Null stands for an unknown node, which only an unbounded view
+        // includes.
         hasBoundedView: () => !this.#activeView.has(null),
         onSent: (byteCount) => this.#countBytes('out', 'gossip', byteCount),
       },
@@ -533,7 +538,7 @@ export class P2pLung implements Lung {
     return endpoints.filter((endpoint) => endpoint !== undefined);
   }
 
-  /** Adds an address, and logs a warning if it is unusable, unless the address was reported by a third member. */
+  /** Adds an address, and logs a warning if it is rejected. A second-hand address (`told`) causes no warning. */
   #addToAddressBook(address: string, origin: AddressOrigin, source: NodeId | null = null): void {
     const { clock, logger } = this.#dependencies;
     const outcome = this.#addressBook.add(address, origin, clock.getMonotonicMs(), source);

@@ -34,7 +34,7 @@ export class BackupContent {
   add(part: BackupPart): void {
     switch (part.type) {
       case 'anew':
-        // The earlier records of these keys are superseded.
+        // These keys start anew: their earlier records in the file no longer count.
         for (const path of part.paths) this.#trie.set(path, []);
         return;
       case 'records':
@@ -78,6 +78,7 @@ export class BackupContent {
 
   /** Returns the number of current records of this key. */
   countRecords(key: string): number {
+    // `Infinity` means that the number of listed ids is not limited.
     return this.#trie.listRecordIds(computeKeyPath(key), Infinity).length;
   }
 

@@ -1,16 +1,18 @@
 /**
- * Writes and reads the backup file format (ADR 46). This folder also has content.ts, which verifies a backup, and
- * scan.ts, which salvages the intact parts of a damaged backup.
+ * Writes and reads the backup file format (ADR 46).
  *
  * A node writes a backup as a stream while it keeps running. If a key changes during the backup, the node writes that
- * key's records again. The file consists of the line "aethel/backup/v2\n", a sequence of parts, and the SHA-256 hash
- * (32 bytes) of everything before the hash. Each part consists of a u8 kind, a u32 length and a body:
+ * key's records again.
  *
- *   1  anew      Supersedes all earlier records of some keys. Each key is given by its 32-byte hash, called its path.
- *   2  records   Contains a list of records, encoded as in a message (record-list.ts).
- *   3  end       Contains the node's signed note with the Merkle root of the final state (state-note.ts). It is last.
- *   4  held      Contains the 32-byte ids of records that the reader already has, in place of those records. This part
- *                occurs only in a stream that resumes an interrupted backup.
+ * The file consists of the line "aethel/backup/v2\n", a sequence of parts, and the SHA-256 hash (32 bytes) of
+ * everything before the hash. Each part consists of a u8 kind, a u32 length and a body. These are the kinds:
+ *
+ *   1  anew      Lists keys that are written again, so their earlier records in the file no longer count. Each key
+ *                is given by its 32-byte hash, which is called its path.
+ *   2  records   Contains a list of records (record-list.ts).
+ *   3  end       Contains a note with the Merkle root of the final state, signed by the node. This is the last part.
+ *   4  held      Lists the 32-byte ids of records that the reader already has. This part replaces those records when
+ *                an interrupted backup is resumed.
  *   5  omitted   Contains a JSON list of keys for which a record is missing, because the node could not read it.
  */
 import { createHash, type Hash } from 'node:crypto';

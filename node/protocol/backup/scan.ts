@@ -78,8 +78,9 @@ function findGroup(bytes: Buffer, offset: number): GroupMatch | null {
 }
 
 /**
- * Returns the `anew` part that begins at this offset, or null if there is none. Such a part supersedes the earlier
- * records of some keys. It is therefore accepted only if the next part, which has their replacements, is intact too.
+ * Returns the `anew` part that begins at this offset, or null if there is none. Such a part discards the earlier
+ * records of some keys, and the next part holds their replacements. So the `anew` part is accepted only if the next
+ * part is intact too.
  */
 function findAnewPart(bytes: Buffer, offset: number): BackupPart | null {
   const body = findPartBody(bytes, offset, PART_KIND.anew);

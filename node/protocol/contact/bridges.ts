@@ -65,11 +65,11 @@ function hashZonePair(firstZone: string, secondZone: string): number {
 }
 
 /**
- * Selects the member of one zone at which each bridge ends. A zone with too few members uses the same member twice. The
+ * Selects the member of one zone at which each bridge ends. A zone with one member uses it for both bridges. The
  * entries are undefined only if the zone has no members.
  *
- * @param pairHash The hash of the two connected zones. The members whose first ring position is closest to it by XOR
- *   distance are selected, so that different pairs of zones use different members.
+ * @param pairHash The hash of the two connected zones. The members nearest to this hash are selected, so that different
+ *   pairs of zones use different members. The distance is the XOR of the hash and a member's first ring position.
  */
 function selectBridgeEnds(
   zoneMembers: readonly RingParticipant[],

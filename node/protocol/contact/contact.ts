@@ -12,12 +12,11 @@
  *   polls.ts                Polls each peer over HTTP, frequently if HTTP carries the peer's data and rarely otherwise.
  *   neighbour-selector.ts   Chooses the neighbours, which are the peers that get every heartbeat.
  *   view.ts                 Chooses the active view, the few members that a node of a large cluster stays in contact
- *                           with. The other members are called passive.
+ *                           with. The other members are called passive, and are contacted only temporarily.
  *   members.ts              Remembers all members across restarts, and how long each has been silent.
  *   timer-scheduler.ts      Sets the timers for heartbeats and for ticks, which are the core's periodic checks.
  *
- * These parts depend on each other in only one cycle. The detector's results determine how often a peer is polled, and
- * `#updateServingLung` passes that decision back to the detector, which needs it to choose its HTTP timeout.
+ * The peers that are not neighbours get heartbeats in rotation, one peer at a time.
  */
 import type { Beacon, Input } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
@@ -57,7 +56,7 @@ export interface ContactDependencies extends Pick<PartialViewDependencies, 'isNo
   readonly findZone: (id: NodeId) => string | null;
   /** Returns whether new records have recently arrived without polling, by gossip or by a direct push. */
   readonly isReceivingRecordsWithoutPolling: () => boolean;
-  /** Returns the summary of this node's state for the beacon, which is the content of a heartbeat to this peer. */
+  /** Summarises this node's state for a heartbeat to the given peer. The content of a heartbeat is called a beacon. */
   readonly createStateSummary: (
     id: NodeId,
   ) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'isWaiting' | 'vector'>;
@@ -153,7 +152,7 @@ export class ContactManager {
     return this.#detector.isNeighbour(id);
   }
 
-  /** Counts the peers from which messages have recently arrived over each lung. The counting may stop at 2 peers. */
+  /** Counts the peers from which messages have recently arrived over each lung. A count of 2 may mean "2 or more". */
   countReachedPeers(): { readonly p2pReachedCount: number; readonly httpReachedCount: number } {
     // mutation point: p2p-evidence
     const p2pReachedCount = this.#detector.countReachedPeers('p2p');
@@ -163,7 +162,7 @@ export class ContactManager {
 
   /** Advances the clocks that measure silence. This must be called once at the start of every step of the core. */
   beginStep(): void {
-    // `health` measures how overloaded this node is, so it needs to know when the timer should have fired.
+    // `health` estimates this node's overload from how late its timers fire.
     const { now, health } = this.#dependencies.step;
     health.advance(now, this.timerScheduler.nextTimerDueAt);
     this.members.advanceRunningTime(now);
@@ -209,7 +208,7 @@ export class ContactManager {
   handleLinkUp({ peer: id, lung }: TaggedInput<'link'>): void {
     const { self, step } = this.#dependencies;
     if (id === self) return;
-    // If the cluster has just become large, the view is chosen first, so that the code below knows who is passive.
+    // If the cluster has just become large, the active view is chosen now, because `isPassive` below depends on it.
     if (this.view.hasOutgrownFullMesh) this.#applyActiveView();
 
     // Learning the URL of a passive member does not start a contact with that member.
@@ -331,19 +330,15 @@ export class ContactManager {
   }
 
   /**
-   * Requests a tick because a peer's Merkle root has differed from this node's root for `divergenceMs`. In a cluster
-   * with more peers than neighbours, a short divergence is ignored. It is normal there until the peer's next heartbeat,
-   * which comes at the longer interval.
+   * Requests a tick, because a peer's Merkle root has differed from this node's root for `divergenceMs`. If some peers
+   * are not neighbours, heartbeats are infrequent. A short divergence is then normal, and is ignored.
    */
   onDifferentRoot(divergenceMs: number): void {
     const isExpectedDivergence = this.#hasNonNeighbours && divergenceMs <= 2 * this.#options.idleHeartbeatMs;
     if (!isExpectedDivergence) this.timerScheduler.requestTick();
   }
 
-  /**
-   * Returns whether polling may be the only way for this node to get the author's new records. That is the case if not
-   * every peer is a neighbour, if no records have recently arrived without polling, or if the author is unreachable.
-   */
+  /** Returns whether polling may be the only way for this node to get the new records of this author. */
   dependsOnPolls(author: NodeId): boolean {
     return (
       this.#hasNonNeighbours ||
@@ -389,8 +384,8 @@ export class ContactManager {
     if (this.#detector.isConnectedButSilent(id, step.now)) this.#resetP2pLink(id);
     this.#polls.resendIfLost(id);
 
-    // A lung reports each link only once, so a peer that still has a link must not be forgotten. The HTTP link of a
-    // temporary contact is an exception, because the view remembers that the URL is known.
+    // A peer that still has a link is kept, because the lung would not report that link again. A temporary contact with
+    // only an HTTP link may be forgotten, because the view remembers its URL.
     const isTemporaryContact = this.#neighbourSelector.isTemporaryContact(id);
     const hasLinkToKeep =
       this.#peers.isUp(id, 'p2p') || (!isTemporaryContact && this.#peers.isUp(id, 'http'));
@@ -447,7 +442,7 @@ export class ContactManager {
     return hadHttpLink;
   }
 
-  /** Whether the cluster has more peers than neighbours. That is always so if the node has an active view. */
+  /** Whether some members are not neighbours. That is always so if the node has an active view. */
   get #hasNonNeighbours(): boolean {
     return this.#neighbourSelector.nonNeighbourCount > 0 || this.view.activeMembers !== null;
   }
@@ -548,6 +543,7 @@ export class ContactManager {
   #updateServingLung(id: NodeId): void {
     const { listeners } = this.#dependencies;
     const isServedByHttp = this.reachability.isServedByHttp(id);
+    // The detector chooses its HTTP timeout according to whether HTTP serves the peer.
     this.#detector.setServedByHttp(id, isServedByHttp);
     if (!isServedByHttp) listeners.onHttpNotNeeded(id);
 

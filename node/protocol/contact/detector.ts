@@ -1,21 +1,20 @@
 /**
  * The failure detector. It marks each peer as `unknown`, `alive`, `suspect` or `dead`, depending on when the last
- * message from that peer arrived. It does so separately for each lung, which is one of the node's two transports: P2P
- * with its heartbeats, and HTTP with its polls. A lung "reaches" a peer while the peer's messages keep arriving over
- * it.
+ * message from that peer arrived.
  *
- * This is the only code that evaluates silence on a link. Its results decide which lung serves a peer
- * (reachability.ts), which connection is reset (contact.ts), and which member is reported as down in a large cluster
- * (members/suspicions.ts).
+ * A node has two transports, called lungs: P2P, which carries heartbeats, and HTTP, which carries polls. A link is the
+ * contact with one peer over one lung, and each link has its own state. A lung "reaches" a peer while the peer's
+ * messages keep arriving over it.
  *
- * The timeouts depend on the kind of peer. A neighbour sends every heartbeat to this node, whereas other peers send
- * heartbeats only occasionally. A peer is "served by HTTP" if P2P gossip does not reach it. Such a peer is polled
- * continuously with long polls, whereas other peers get only occasional keep-alive polls.
+ * The timeouts depend on the kind of peer:
  *
- * Despite its name, the option `suspicionMs` is the silence after which a P2P link is dead. The link already becomes
- * suspect after the shorter `suspectMs`.
+ * - A neighbour sends every heartbeat to this node. Other peers send heartbeats only occasionally.
+ * - A peer is "served by HTTP" if P2P does not reach it. Such a peer is polled continuously with long polls. Other
+ *   peers get only occasional keep-alive polls.
  *
- * Silence is measured on the scaled clock of local-health.ts, which runs slower while this node is overloaded. This
+ * A silent P2P link becomes suspect after the option `suspectMs`, and dead after the longer option `suspicionMs`.
+ *
+ * Silence is measured on the "scaled clock" of local-health.ts, which runs slower while this node is overloaded. This
  * node's own slowness therefore never makes a peer suspect.
  *
  * @see Hayashibara et al. 2004 for accrual failure detectors, which are not needed with fixed heartbeat intervals
@@ -51,7 +50,7 @@ export interface LinkHealth {
   readonly rttMs: number | null;
 }
 
-/** For each lung, how many ms longer than a neighbour a non-neighbour may be silent. */
+/** The additional silence that is tolerated from a peer that is not a neighbour, in ms for each lung. */
 export interface NonNeighbourGrace {
   readonly p2p: number;
   readonly http: number;
@@ -82,8 +81,8 @@ export class FailureDetector {
   readonly #reachedCounts: Record<LungName, number> = { p2p: 0, http: 0 };
   #createdLinkCount = 0;
   /**
-   * Whether any peer has ever been a non-neighbour. A non-neighbour stays `alive` despite a long silence, so
-   * `#reachedCounts` may then be too high.
+   * Whether any peer has ever been a non-neighbour. If so, `#reachedCounts` may be too high, because a non-neighbour
+   * stays `alive` during a long silence.
    */
   #hasHadNonNeighbours = false;
   #nonNeighbourGraceMs: NonNeighbourGrace = { p2p: 0, http: 0 };
@@ -131,9 +130,8 @@ export class FailureDetector {
     if (peer === undefined) return;
     const link = this.#getOrCreateLink(peer, 'http');
 
-    // A peer is polled as soon as its P2P link becomes suspect. The poll's timeout is the time that the P2P link takes
-    // to go from suspect to dead. If the peer is cut off on both lungs, both lungs then stop reaching it at the same
-    // moment.
+    // A peer is polled as soon as its P2P link becomes suspect, and this timeout ends when that link becomes dead. If
+    // the peer is cut off completely, both lungs therefore stop reaching it at the same moment.
     const minTimeoutMs = this.#options.suspicionMs - this.#getP2pSuspectMs(peer);
 
     // A distant peer gets a multiple of its round-trip time, if that is longer. The shortest recent round trip is used,
@@ -274,7 +272,7 @@ export class FailureDetector {
 
   /** Counts the peers from which messages have recently arrived over this lung. The result may be capped at 2. */
   countReachedPeers(lung: LungName): number {
-    // This method runs after every step. In the usual case, in which all peers are neighbours, it only reads a counter.
+    // This method is called very often. In the usual case, all peers are neighbours, and it only reads a counter.
     if (!this.#hasHadNonNeighbours) return this.#reachedCounts[lung];
 
     let reachedCount = 0;
@@ -296,15 +294,16 @@ export class FailureDetector {
     const silentMs = this.#localHealth.scaledNow - link.lastSeenScaledMs;
     switch (lung) {
       case 'p2p': {
-        // The time 0 means that `setNeighbour` has never restarted the measurement of this link's silence.
+        // `neighbourSinceScaledMs` stays 0 until a non-neighbour becomes a neighbour. For a peer that has always been a
+        // neighbour, the state already proves that a message arrived recently.
         const hasAlwaysBeenNeighbour = peer.isNeighbour && link.neighbourSinceScaledMs === 0;
         return hasAlwaysBeenNeighbour || silentMs < this.#options.suspicionMs;
       }
       case 'http': {
         if (!peer.isNeighbour) return false;
 
-        // While P2P reaches a peer, it gets only keep-alive polls, so a long silence on HTTP is normal. Any other peer
-        // needs a recent HTTP message. That includes a new neighbour that P2P has not reached yet.
+        // A long silence on HTTP is normal for a peer that gets only keep-alive polls, so that peer has the longer
+        // limit.
         const getsOnlyKeepAlivePolls = this.#isRecentlyReached(peer, 'p2p') && !peer.isServedByHttp;
         const maxSilentMs = getsOnlyKeepAlivePolls ? this.#options.httpDeadMs : this.#options.httpSuspectMs;
         return silentMs < maxSilentMs;
@@ -368,7 +367,10 @@ export class FailureDetector {
     return link.responseDeadlineScaledMs - this.#localHealth.scaledNow;
   }
 
-  /** Returns the time on the scaled clock since the last message, or since the peer became a neighbour if later. */
+  /**
+   * Returns for how long the link has been silent, on the scaled clock. Silence from before the peer became a neighbour
+   * does not count.
+   */
   #getSilentMs(link: PeerLink): number {
     return this.#localHealth.scaledNow - Math.max(link.lastSeenScaledMs, link.neighbourSinceScaledMs);
   }

@@ -4,15 +4,13 @@
  *
  * The table has two uses:
  *
- * - A member "counts" towards the quorum of writes with `w=majority` or `w=all` until it has been silent for
- *   `absenceMs`. It is then "absent".
+ * - A member "counts" towards the quorum of writes until it has been silent for `absenceMs`. It is then "absent".
  * - The garbage collection of tombstones (the records of deletes) waits for a member until it has been silent for
  *   `graceMs`.
  *
- * Silence is measured in "running time", which advances only while this node runs. In each step (the handling of one
- * input by the protocol core), it advances by at most `MAX_RUNNING_TIME_PER_STEP_MS`. A wrong clock, a night with all
- * machines switched off or a frozen process therefore cannot make a member absent. To stop counting a member too late
- * is safe. To stop too early would let a minority act as a majority (ADR 28).
+ * If members became absent too early, a minority could act as a majority (ADR 28). Silence is therefore measured in
+ * "running time", which advances only while this node runs. The protocol core handles one input per step, and each step
+ * adds at most `MAX_RUNNING_TIME_PER_STEP_MS`. So a wrong clock or a frozen process cannot make a member absent.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { MemberCountChange, MemberCountReason } from '../events.ts';
@@ -129,8 +127,9 @@ export class MemberTable {
     this.#resetSilence(entry);
     entry.lastSeenWallMs = wallMs;
 
-    // `sometimes` only marks a rare case for the coverage report. The reason `met` makes the member count again.
+    // `sometimes` only marks a rare case for the coverage report.
     sometimes(!entry.isCounted, 'an absent member returns');
+    // With the reason `met`, the member counts again.
     if (!entry.isCounted) this.#changeCounting(id, entry, 'met');
   }
 
@@ -191,10 +190,10 @@ export class MemberTable {
   /**
    * Stops counting the members that have been silent for too long.
    *
-   * @param hasSeenMajority Whether this node has reached a majority since it started. Until then, it cannot know which
-   *   stopped members are running again, perhaps on the other side of a network partition.
-   * @param isPresumedUp Returns true for a member that this node does not monitor itself, and that no other member has
-   *   reported as down. Such a member is not considered silent.
+   * @param hasSeenMajority Whether this node has reached a majority since it started. Without a majority, it cannot
+   *   know whether a stopped member has restarted on the other side of a network partition.
+   * @param isPresumedUp Returns true for a member that only other nodes monitor, and that none of them has reported as
+   *   down. Such a member is not considered silent.
    */
   checkSilentMembers(hasSeenMajority = false, isPresumedUp: (id: NodeId) => boolean = () => false): void {
     this.#hasSeenMajority = hasSeenMajority;
@@ -218,7 +217,7 @@ export class MemberTable {
     this.#persistSilenceIfDue();
   }
 
-  /** Returns whether there are changes that must be stored before anyone learns of them, and resets that flag. */
+  /** Returns whether the table must be written to the store before the node reveals its changes. Resets that flag. */
   drainNeedsPersisting(): boolean {
     const needsPersisting = this.#needsPersisting;
     this.#needsPersisting = false;
@@ -300,8 +299,7 @@ export class MemberTable {
     // mutation point: is-absent
     const isAbsent = this.#getSilentMs(entry) > this.#options.absenceMs;
 
-    // A member is presumed to be up if nobody reports it as down. No node monitors an absent member, so for such a
-    // member the lack of reports means nothing.
+    // No node monitors an absent member, so nobody reports it as down. `isPresumedUp` must be ignored for it.
     if (!isAbsent && isPresumedUp(id)) {
       this.#resetSilence(entry);
       if (!entry.isCounted) this.#changeCounting(id, entry, 'met');

@@ -2,16 +2,14 @@
  * Decides which peers are this node's neighbours. A neighbour gets every heartbeat and has short timeouts in the
  * failure detector. The other peers get heartbeats in rotation. contact.ts uses this class.
  *
- * The regular neighbours are the peers next to this node on the hash rings of neighbours.ts. They are the union of two
- * selections. One selection is among all known peers, so that the start and the end of a network partition are noticed.
- * The other is among the peers that are not dead, so that the remaining nodes stay connected. A node that has a zone (a
- * site or rack) prefers neighbours in that zone (bridges.ts).
- *
- * In a large cluster, a node links with only a few members, which view.ts selects. These members are called its active
- * view, and they are then its regular neighbours. All other members are called passive.
+ * The regular neighbours depend on the size of the cluster:
+ * - In a small cluster, they are the peers next to this node on several hash rings (neighbours.ts). A node that has a
+ *   zone (a site or rack) prefers neighbours in that zone.
+ * - In a large cluster, a node links with only a few members, called its active view (view.ts). These members are its
+ *   regular neighbours. All other members are called passive.
  *
  * Three kinds of peers are neighbours temporarily:
- * - A peer that monitors this node. This happens while two nodes disagree on whether they are neighbours.
+ * - A peer that treats this node as its neighbour, and therefore monitors it.
  * - A peer that has failed to respond to a request.
  * - A peer whose state differs from this node's, if the peer is passive or in another zone. These occasional "spot
  *   checks" keep the cluster in sync even if all regular links between its parts fail.
@@ -215,16 +213,18 @@ export class NeighbourSelector {
     }));
     const reachableCandidates = candidates.filter((candidate) => this.#hasUsableLink(candidate.id));
 
+    // Neighbours among all peers, even unreachable ones, reveal when a network partition starts and ends. Neighbours
+    // among the reachable peers keep the remaining nodes connected.
     const neighboursAmongAll = selectZoneAwareNeighbours(thisNode, candidates);
     const neighboursAmongReachable = selectZoneAwareNeighbours(thisNode, reachableCandidates);
     return new Set([...neighboursAmongAll, ...neighboursAmongReachable]);
   }
 
-  /** Returns whether the peer has a link on at least one transport that is not known to be dead. */
+  /** Returns whether the peer's P2P link or HTTP link is up and not known to be dead. */
   #hasUsableLink(id: NodeId): boolean {
     const { peers, detector } = this.#dependencies;
     return (['p2p', 'http'] as const).some(
-      (lung) => peers.isUp(id, lung) && detector.getLinkHealth(id, lung).state !== 'dead',
+      (transport) => peers.isUp(id, transport) && detector.getLinkHealth(id, transport).state !== 'dead',
     );
   }
 }

@@ -53,8 +53,8 @@ export interface ContactOptions {
    */
   readonly maxAlignmentFraction: number;
   /**
-   * A node aligns its heartbeats only with peers whose round-trip time is at most this long. The default of 20 ms is a
-   * tenth of the shortest heartbeat interval that alignment can produce.
+   * A node aligns its heartbeats only with peers whose round-trip time is at most this long. The default is 20 ms,
+   * which is small compared with a heartbeat interval.
    */
   readonly maxAlignmentRttMs: number;
   /**
@@ -63,9 +63,9 @@ export interface ContactOptions {
    */
   readonly keepAlivePollMs: number;
   /**
-   * All neighbours together get this many times as many polls as all other peers together. The default is 4. The other
-   * peers are polled rarely because each poll costs an idle node 2 to 4 ms, and no data transfer depends on the result.
-   * Raising the value makes their reported status less current.
+   * The ratio of the polls that go to neighbours to the polls that go to all other peers. With the default of 4,
+   * neighbours get four of every five polls. The other peers are polled rarely, because each poll costs an idle node 2
+   * to 4 ms and only updates the peer's reported status.
    */
   readonly neighbourPollRatio: number;
   /**
@@ -79,8 +79,8 @@ export interface ContactOptions {
    */
   readonly longPollPauseMs: number;
   /**
-   * The authors of new records may send them to this node directly. Long polls then only have to find the records that
-   * were lost on the way, so this time is added to the pause between long polls. The default is 450 ms, which is below
+   * This time is added to `longPollPauseMs` while the authors of new records send them to this node directly. Long
+   * polls then only have to find the records that were lost on the way. The default is 450 ms, which is below
    * `longPollWaitMs`. Raising it delays the lost records.
    */
   readonly extraLongPollPauseMs: number;
@@ -104,8 +104,8 @@ export interface ContactOptions {
    */
   readonly overdueAfterHeartbeats: number;
   /**
-   * A new P2P link is reset if it carries no message for this many heartbeat intervals. The default is 8, or 2 seconds,
-   * because both ends must subscribe before they can send.
+   * A new P2P link is reset if it carries no message for this many heartbeat intervals. The default of 8 (2 seconds)
+   * gives both ends time to set up the link.
    */
   readonly resetSilentLinkAfterHeartbeats: number;
   /**
@@ -114,8 +114,8 @@ export interface ContactOptions {
    */
   readonly maxMissedTurns: number;
   /**
-   * If a peer reports that it treats this node as a neighbour, this node does the same in return, for this many idle
-   * heartbeat intervals. The default of 3 is longer than the silence after which the peer's link is dead.
+   * When a peer reports that it treats this node as a neighbour, this node treats the peer as a neighbour too. That
+   * lasts for this many times `idleHeartbeatMs`. The default of 3 (1500 ms) is longer than `suspicionMs`.
    */
   readonly mutualMonitoringHeartbeats: number;
   /**
@@ -124,18 +124,18 @@ export interface ContactOptions {
    */
   readonly temporaryMonitoringHeartbeats: number;
   /**
-   * The minimum time between two spot checks. A spot check picks a member whose state differs from this node's, and
-   * which is in another zone or outside the active view. That member is treated as a neighbour for
-   * `temporaryMonitoringHeartbeats` intervals, so that the difference gets repaired.
+   * The minimum time between two spot checks. In a spot check, the node briefly treats one more member as a neighbour,
+   * so that the two repair a difference between their states. It picks a member at another site or outside the active
+   * view.
    *
-   * The default of 30000 ms is an estimate. With it, the spot checks cost a tenth as much as one permanent neighbour.
-   * Raising it delays the repair if no neighbour delivers the missing records.
+   * The default of 30000 ms is an estimate. Raising it delays the repair if no neighbour has the missing records.
    */
   readonly spotCheckIntervalMs: number;
   /**
    * The largest cluster, including this node, in which every member links with every other member. In a larger cluster,
-   * a node links only with its active view. The default of Infinity is for simulations, and real nodes use 16 (ADR 67).
-   * Raising it lets writes reach the members in fewer hops, but makes joining the cluster more expensive.
+   * a node links only with its active view. The default of Infinity is for simulations, and real nodes use 16 (decision
+   * record 67 in docs/adr/). Raising it lets writes reach the members in fewer hops, but makes joining the cluster more
+   * expensive.
    */
   readonly fullMeshMax: number;
   /**
@@ -156,8 +156,8 @@ export interface ContactOptions {
   readonly forgetMs: number;
   /**
    * A member that is silent for this long no longer delays the garbage collection of tombstones (the records of
-   * deletes). Only the time during which this node runs is counted. The default is 7 days, whereas Cassandra's grace
-   * period is 10 days.
+   * deletes). Only the time during which this node runs is counted. The default is 7 days. For comparison, Cassandra
+   * uses 10 days.
    */
   readonly graceMs: number;
   /**
@@ -221,9 +221,9 @@ export interface DetectorOptions {
    */
   readonly suspicionMs: number;
   /**
-   * The silence after which a P2P link is suspect. The default of 600 ms means that two heartbeats were lost. A suspect
-   * peer is polled over HTTP at once, so that HTTP is ready if the link is declared dead. The value must lie between
-   * the heartbeat interval and `suspicionMs`.
+   * The silence after which a P2P link is suspect but not yet dead. The default of 600 ms means that two heartbeats
+   * were lost. A suspect peer is polled over HTTP at once, so that HTTP is ready if the link is declared dead. The
+   * value must lie between `beatMs` and `suspicionMs`.
    */
   readonly suspectMs: number;
   /**
@@ -258,8 +258,8 @@ export const POLL_FAILURES_UNTIL_DEAD = 2;
 export const RESPONSE_TIMEOUT_RTT_FACTOR = 3;
 
 /**
- * The number of recent round-trip times that are remembered for each peer. The value is an estimate. It is large enough
- * to outlast the slow responses while nodes catch up after a partition, and small enough to adapt to a new route.
+ * The number of recent round-trip times that are remembered for each peer. The value is an estimate. With fewer, a
+ * burst of slow responses would replace them all. With more, the node would adapt slowly to a new route.
  */
 export const RTT_HISTORY_LENGTH = 8;
 
@@ -296,9 +296,8 @@ export const MAX_UNLINKED_PEERS = 256;
 // ── members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A node measures the silence of members only while it runs. A long gap between two steps of the protocol means that
- * the process was not running, so at most this much of a gap is counted. One minute exceeds the longest heartbeat
- * interval that can be configured.
+ * The most time between two steps of the protocol that counts towards a member's silence. A longer gap means that this
+ * node's own process was not running. One minute exceeds the longest heartbeat interval that can be configured.
  */
 export const MAX_RUNNING_TIME_PER_STEP_MS = 60_000;
 

@@ -18,7 +18,7 @@ import type { NodeId } from '../ids.ts';
 import { computeRingPositions, type RingParticipant } from './neighbours.ts';
 import { MAX_UNLINKED_PEERS } from './options.ts';
 
-/** The health of one peer on one lung, and the evidence for it. Only the failure detector changes these fields. */
+/** The health of one peer on one lung. Only the failure detector changes these fields. */
 export interface PeerLink {
   /** Numbers the links in the order of their creation. */
   readonly creationIndex: number;
@@ -45,7 +45,7 @@ export interface PeerLink {
 /** The entry for one peer. Each group of fields is changed by only one class. */
 export interface Peer extends RingParticipant {
   // These fields are changed by `PeerTable`.
-  /** Whether each lung has a link to the peer: a connection for P2P, or a URL for HTTP. A link need not be healthy. */
+  /** Whether this node has a link to the peer on each lung: a connection for P2P, or a known URL for HTTP. */
   readonly isUp: Record<LungName, boolean>;
   /** When the P2P link came up. */
   p2pUpSince: number;
@@ -53,10 +53,12 @@ export interface Peer extends RingParticipant {
   lastSeenAt: number;
 
   // These fields are changed by the failure detector.
-  /** The health on each lung. An entry is null until a message has been sent or received over that lung. */
+  /** The health of each link. It is null until a message has been sent or received over that lung. */
   readonly links: Record<LungName, PeerLink | null>;
   isNeighbour: boolean;
-  /** Whether HTTP carries the peer's data because gossip does not reach it. Its HTTP link then has a short timeout. */
+  /**
+   * Whether the peer gets its data over HTTP, because P2P does not reach it. Its HTTP link then has a short timeout.
+   */
   isServedByHttp: boolean;
   /** Whether the peer has reported that it sends heartbeats at the longer interval of an idle node. */
   isIdle: boolean;
@@ -69,8 +71,8 @@ export interface Peer extends RingParticipant {
   /** The peer is a temporary neighbour until this time, because it has reported that it monitors this node. */
   monitorsThisNodeUntil: number;
   /**
-   * Whether the peer is a candidate for a spot check. This is the case if its last reported state differed from this
-   * node's, and it is in another zone (site or rack) or not among the few members that this node stays linked with.
+   * Whether the peer is a candidate for a spot check, because its last reported state differed from this node's. The
+   * neighbour selector decides which peers are eligible.
    */
   needsSpotCheck: boolean;
   /** When the last spot check of the peer began, or -Infinity if there has been none. */
@@ -79,7 +81,7 @@ export interface Peer extends RingParticipant {
   // These fields are changed by the poll scheduler.
   /** When the poll that is in flight was sent, or null if no poll is in flight. */
   pollSentAt: number | null;
-  /** When the next poll is due that merely keeps the HTTP link alive, or null if none is scheduled. */
+  /** When to send the next keep-alive poll, or null if none is scheduled. */
   keepAlivePollDueAt: number | null;
 }
 

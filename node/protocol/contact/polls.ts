@@ -1,10 +1,12 @@
 /**
  * Schedules the HTTP polls by which this node checks a peer's health and learns the Merkle root of its state. At most
- * one poll per peer is in flight. contact.ts uses this class.
+ * one poll per peer is in flight. How a peer is polled depends on whether it is a neighbour, a peer that this node
+ * monitors closely:
  *
- * A peer that P2P gossip reaches gets an occasional keep-alive poll, which keeps HTTP ready for a failover. A neighbour
- * (a closely monitored peer) that gossip does not reach is "served by HTTP", and gets long polls. The peer delays its
- * response to a long poll until its root changes or a time limit passes.
+ * - A neighbour that P2P gossip reaches gets an occasional keep-alive poll, which keeps HTTP ready for a failover.
+ * - A neighbour that gossip does not reach is "served by HTTP", and gets long polls. The peer delays its response to a
+ *   long poll until its root changes or a time limit passes.
+ * - A non-neighbour is polled rarely.
  */
 import type { Digest, NodeId } from '../ids.ts';
 import { addJitter, type Step } from '../step.ts';
@@ -65,8 +67,8 @@ export class PollScheduler {
     peer.pollSentAt = step.now;
     peer.keepAlivePollDueAt = null;
 
-    // A long poll and the pause after it should together take the same time as usual, so that silence is detected just
-    // as fast. Any extra pause is therefore subtracted from the wait.
+    // `waitMs` is how long the peer may delay its response. An extra pause between long polls shortens it by the same
+    // amount, so that a silent peer is still detected in the usual time.
     const isLongPoll = allowLongPoll && this.#qualifiesForLongPoll(id);
     const waitMs = isLongPoll
       ? this.#options.longPollWaitMs - this.#dependencies.getExtraLongPollPauseMs()
@@ -99,7 +101,7 @@ export class PollScheduler {
    * Sets the timer for the peer's next poll.
    *
    * @param failureCount The number of consecutive polls of this peer that have failed.
-   * @param intervalFactor The factor by which the interval is lengthened, unless the peer is served by HTTP.
+   * @param intervalFactor Multiplies the interval. It is ignored for a neighbour that is served by HTTP.
    */
   scheduleNextPoll(id: NodeId, failureCount = 0, intervalFactor = 1): void {
     const { step, rng, peers, detector, reachability, neighbourSelector } = this.#dependencies;
@@ -107,7 +109,7 @@ export class PollScheduler {
     if (peer === undefined) return;
     peer.keepAlivePollDueAt = null;
 
-    // A member of a large cluster that is only briefly in contact is not polled again.
+    // In a large cluster, this node contacts some members only temporarily. They get no regular polls.
     if (neighbourSelector.isTemporaryContact(id)) {
       step.setTimer(`poll:${id}`, null);
       return;
@@ -140,8 +142,8 @@ export class PollScheduler {
   }
 
   /**
-   * If any keep-alive poll is due before the next heartbeat, sends that poll now. It also sends all other keep-alive
-   * polls that are due within the range of the jitter, so that the node wakes up only once for all of them.
+   * Lets keep-alive polls share one wake-up of the node. If any such poll is due before the next heartbeat, this method
+   * sends it now, together with the polls that are due shortly afterwards.
    */
   sendUpcomingKeepAlivePolls(timeUntilHeartbeatMs: number): void {
     const { step, peers } = this.#dependencies;
@@ -154,7 +156,7 @@ export class PollScheduler {
     const isAnyPollDue = httpPeers.some((id) => isPollDueWithin(id, timeUntilHeartbeatMs));
     if (!isAnyPollDue) return;
 
-    // The jitter moves a poll in either direction, so its range is twice its share of the longest interval.
+    // A poll may be sent early by the full range of its jitter. The factor 2 covers both directions of the jitter.
     const jitterRangeMs = 2 * KEEP_ALIVE_JITTER * INTERVALS_AFTER_OWN_POLL * this.#options.keepAlivePollMs;
     for (const id of httpPeers) {
       if (isPollDueWithin(id, timeUntilHeartbeatMs + jitterRangeMs)) this.sendPoll(id);

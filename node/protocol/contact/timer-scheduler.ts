@@ -125,8 +125,8 @@ export class TimerScheduler {
    * An idle node sends early if its own heartbeat is due soon anyway. After a while, the heartbeats of all nodes
    * coincide, and each node wakes up only once per interval.
    *
-   * A node does not align with a distant peer. A heartbeat with which that peer follows ours would arrive so late that
-   * it would trigger our next heartbeat.
+   * A node does not align with a distant peer. Their heartbeats would take so long to arrive that the two nodes would
+   * keep triggering each other.
    *
    * @param rttMs The round-trip time to the peer, or null if none was measured.
    */

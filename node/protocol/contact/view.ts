@@ -1,19 +1,18 @@
 /**
  * Selects the active view, which is the small set of members that a node of a large cluster stays in contact with (ADR
  * 67). All other members are called passive. The node knows their ids and perhaps their URLs, but has no connections or
- * timers for them. A small cluster has no active view, because every node is in contact with all others. contact.ts
- * uses this class.
+ * timers for them. A small cluster has no active view, because every node is in contact with all others.
  *
  * Hashes of the ids arrange the nodes on several rings, and a node's neighbours are the nodes next to it on those rings
- * (neighbours.ts). The active view combines the neighbours that are selected in this way from up to three sets:
- * - All members, so that a dead neighbour is noticed when it returns.
- * - The members that are not down, so that the live members stay connected.
- * - The live members with a known address. This set is used only while the address of a live neighbour is missing.
+ * (neighbours.ts). The active view is the union of:
+ * - The neighbours among all members, so that a dead neighbour is noticed when it returns.
+ * - The neighbours among the live members, so that the live members stay connected.
+ * - The neighbours among the live members whose address is known. This is a fallback, which is used only while the
+ *   address of a live neighbour is missing.
  *
  * Gossip travels over only some of these links. Every node gets gossip from its predecessor on the first ring, so each
  * message reaches all nodes. Half of the nodes also get gossip from their predecessor on the second ring, which makes
- * the length of the paths logarithmic. The other links carry only heartbeats, and repairs by anti-entropy when two
- * states differ.
+ * the length of the paths logarithmic. The other links carry only heartbeats and repairs.
  *
  * @see Leitão, Pereira, Rodrigues: HyParView, DSN 2007, and Epidemic Broadcast Trees, SRDS 2007
  */
@@ -201,8 +200,8 @@ export class PartialView {
   #trackAllMembersUp(areAllCandidatesUp: boolean): void {
     const { step, members } = this.#dependencies;
 
-    // A member that no longer counts towards quorums is not a candidate. It is still treated as down until its grace
-    // period ends.
+    // A member that no longer counts towards quorums is not among the candidates. For a while (its grace period), such
+    // a member is still treated as down.
     const areAllMembersUp =
       areAllCandidatesUp && [...members.listMembersInGracePeriod()].every((id) => members.isCounted(id));
     if (areAllMembersUp) this.#allMembersUpSince ??= step.now;

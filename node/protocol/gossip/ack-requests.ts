@@ -206,8 +206,8 @@ export class AckRequestQueues {
     }
 
     const hadOnlyOneWrite = countRecordsOfFirstWrite(mainQueue.entries) >= requestEntries.length;
-    // A member with a full store refuses every record that has a value, and accepts only deletes. If the count suggests
-    // that, each write with a value counts as refused, without being tried alone.
+    // A member with a full store refuses every record that has a value, and accepts only deletes. If the count of
+    // refused records fits that pattern, all writes with a value count as refused.
     const wereAllValuesRefused = refusedCount >= requestEntries.filter(hasValue).length;
 
     const entriesToSendAlone: QueuedRecord[] = [];
@@ -275,7 +275,7 @@ function hasValue({ record }: QueuedRecord): boolean {
 function countRecordsOfFirstWrite(entries: readonly QueuedRecord[]): number {
   const lastIndex = entries.findIndex(({ completesWrite }) => completesWrite !== null);
 
-  // A write's last record is missing if it was removed while the earlier records were in flight.
+  // The last record may be missing, because a clean-up can remove it while the write's earlier records are in flight.
   if (lastIndex === -1) return entries.length;
   return lastIndex + 1;
 }

@@ -37,8 +37,8 @@ export interface WriteAwaitingAcks {
   /** The members for which a direct request has been queued. */
   readonly requestedMembers: Set<NodeId>;
   /**
-   * The next time at which requests go to passive members. These exist only in a large cluster, and are the members
-   * that this node is not in contact with.
+   * The next time at which requests go to passive members. In a large cluster, this node stays in contact with only
+   * some members, and the others are called passive.
    */
   passiveRequestsDueAt: number;
 }
@@ -51,7 +51,7 @@ type WriteRequirements = Pick<
 
 /** A write that has enough acknowledgements. */
 export interface CompletedWrite {
-  /** The number of the client's request. */
+  /** The write's number, which is the number of the client's request. */
   readonly request: number;
   readonly write: WriteAwaitingAcks;
 }

@@ -1,6 +1,6 @@
 /**
- * Delays the announcement of records that this node has fetched by anti-entropy (the comparison and repair of two
- * nodes' states). To announce a record is to pass it on to the other members by gossip. gossip.ts uses this class.
+ * When this node fetches missing records from a peer, it announces them, which means that it gossips them to the other
+ * members. This file delays those announcements. gossip.ts uses it.
  *
  * After a network partition heals, several members fetch the same records at the same time. To avoid duplicates, each
  * member waits for a random time, and omits the records that another member has gossiped in the meantime.

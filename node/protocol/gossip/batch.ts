@@ -1,11 +1,11 @@
 /**
- * Encodes and decodes the three messages of gossip, for the P2P transport.
+ * Encodes and decodes the three messages of gossip, the protocol that spreads new writes over the peer-to-peer network.
  *
- * A batch carries new records to all members:
+ * A batch carries new records (signed writes) from its author to all members of the cluster:
  *
  *   u8         format version, which is 4
- *   u8         1 if the sender waits for acknowledgements, otherwise 0
- *   32 bytes   public key of the waiting node (only if the flag is 1)
+ *   u8         flag: 1 if the author waits for acknowledgements, otherwise 0
+ *   32 bytes   public key of the author (only if the flag is 1)
  *   varint     batch number (only if the flag is 1)
  *   ...        list of records (record-list.ts)
  *
@@ -17,16 +17,15 @@
  * A relay message forwards the acknowledgements of several members. It is always longer than a single acknowledgement,
  * so the length distinguishes the two:
  *
- *   32 bytes   public key of the waiting node
+ *   32 bytes   public key of the batch's author
  *   varint     batch number
  *   u8         number of acknowledgements
  *   for each acknowledgement:
  *     32 bytes   public key of the member
  *     64 bytes   signature
  *
- * If no node waits for acknowledgements, the same records in the same order always produce the same bytes. The
- * duplicate filter of gossip compares hashes of messages, so it also recognises a batch that several members publish
- * independently.
+ * A batch with the flag 0 does not name its author. If two members publish the same records, their batches are
+ * therefore identical, and gossip drops one of them as a duplicate.
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId } from '../ids.ts';
@@ -50,18 +49,18 @@ const ACKS_WANTED = 1;
 
 /** A batch number is a safe integer, which needs at most this many bytes as a varint. */
 const MAX_BATCH_NUMBER_BYTES = 8;
-/** The size of the number of acknowledgements in a relay message. */
+/** The size of the field that counts the acknowledgements in a relay message. */
 const ACK_COUNT_BYTES = 1;
 
 /** Identifies a batch whose author waits for acknowledgements. */
 export interface AwaitedBatch {
-  /** The node that waits. */
+  /** The batch's author. */
   readonly by: NodeId;
   /** The batch number, which the acknowledgements refer to. */
   readonly number: number;
 }
 
-/** The sender's acknowledgement of all records of a batch. */
+/** One member's acknowledgement of all records of a batch. */
 export interface BatchAcknowledgement {
   /** The batch number. */
   readonly number: number;
@@ -203,9 +202,9 @@ function writeAwaitedBatch(writer: ByteWriter, awaited: AwaitedBatch): void {
 }
 
 function readAwaitedBatch(reader: ByteReader): AwaitedBatch {
-  const waitingNode = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
+  const author = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
   const batchNumber = reader.readVarint();
-  return { by: waitingNode, number: batchNumber };
+  return { by: author, number: batchNumber };
 }
 
 function readMemberSignature(reader: ByteReader): MemberSignature {

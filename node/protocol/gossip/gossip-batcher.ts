@@ -73,7 +73,7 @@ export class GossipBatcher {
     return { batch, timeUntilNextBatchMs: isBatchFull ? this.#pauseMs : null };
   }
 
-  /** Drops the queued records. This is called when gossip is unusable, and anti-entropy then delivers the records. */
+  /** Drops the queued records. This is called when gossip is unusable. The periodic sync delivers the records later. */
   clear(): void {
     this.#queue.clear();
   }
@@ -82,9 +82,8 @@ export class GossipBatcher {
     const clusterRecordCount = this.#recentClusterRecords.estimateCount(now);
     if (clusterRecordCount <= this.#options.maxRecordsWithoutPause) return 0;
 
-    // Every node must process the batches of all authors together. The pause for overload is therefore weighted by the
-    // inverse of this node's share of the writes. For example, if four authors write equally much, each pauses four
-    // times as long as a single author would.
+    // The more authors are writing, the longer each must pause under overload. For example, if four authors write
+    // equally much, `overloadWeight` is 4, and each pauses four times as long as a single author would.
     const localRecordCount = Math.max(1, this.#recentLocalRecords.estimateCount(now));
     const overloadWeight = clusterRecordCount / localRecordCount;
     return computeSendPauseMs(this.#options, clusterRecordCount, healthMultiplier, overloadWeight);

@@ -166,7 +166,7 @@ export class Gossip {
     return this.#dependencies.step.now - this.#lastDeliveryAt < RECENT_DELIVERY_WINDOW_MS;
   }
 
-  /** Stops assuming that records arrive without polling. The peer whose health has changed may have delivered them. */
+  /** Resets `isReceivingRecordsWithoutPolling`, because the affected peer may be the one that delivered the records. */
   handlePeerHealthChange(): void {
     this.#lastDeliveryAt = Number.NEGATIVE_INFINITY;
   }
@@ -191,6 +191,7 @@ export class Gossip {
       case 'push':
         this.#lastDeliveryAt = now;
         this.#pushes.addToWriteRate(records.length);
+        // Like anti-entropy records, pushed records are gossiped only if they are few.
         if (records.length <= this.#options.maxAnnouncedRecords) this.#sendByGossip(records, sender);
         break;
       case 'gossip':
@@ -205,8 +206,8 @@ export class Gossip {
   }
 
   /**
-   * Gossips records that came from anti-entropy after a random delay, unless there are many of them. Other members
-   * fetch a large difference by their own anti-entropy.
+   * Queues records that came from anti-entropy, so that they are gossiped after a random delay. A large set of records
+   * is not gossiped, because the other members fetch it by their own anti-entropy.
    */
   announce(newRecords: readonly SignedRecord[], sender: NodeId | null): void {
     const { step, partialView } = this.#dependencies;
@@ -257,7 +258,7 @@ export class Gossip {
     this.#pushes.drop(id);
   }
 
-  /** Emits an event about the pushes that were needed since the previous call although the mode was P2P. */
+  /** Reports the fallback pushes since the previous call. These are pushes over HTTP while the mode was P2P. */
   emitFallbackPushEvent(): void {
     const { recordCount, members } = this.#fallbackPushes;
     if (recordCount === 0) return;
@@ -316,7 +317,7 @@ export class Gossip {
     if (!reachability.mayUse('p2p')) this.#batcher.clear();
     if (this.#acks.needsImmediateBatch) this.#batcher.skipPause();
 
-    // The health multiplier grows with this node's overload.
+    // `health.multiplier` measures how overloaded this node is.
     const { batch, timeUntilNextBatchMs } = this.#batcher.takeDueBatch(step.now, step.health.multiplier);
     if (batch !== null) {
       const batchNumber = this.#acks.registerBatch(batch);
@@ -331,6 +332,7 @@ export class Gossip {
     if (this.#relays.getTimeUntilDueMs(step.now) > 0) return;
 
     for (const { by: author, number: batchNumber, previousHop, signatures } of this.#relays.drain()) {
+      // Without a link to the author, the signatures go back to the peer from which the batch came.
       const nextHop = reachability.hasHealthyP2pLink(author) ? author : previousHop;
       step.addEffect({ type: 'relay', peer: nextHop, by: author, number: batchNumber, signatures });
     }
@@ -422,9 +424,8 @@ export class Gossip {
     this.#acks.addWrite(request, requirements, self, step.now, this.#computeGossipAckWaitMs(timeoutMs));
     step.setTimer(`acks:${request}`, timeoutMs);
 
-    // Members without a P2P link get a direct request at once. Passive members are excluded, because other nodes
-    // forward the gossip to them. Besides, a request would keep a passive member in contact, and every later write
-    // would then send it a request too.
+    // A member without a P2P link misses the gossip, so it gets a direct request at once. Passive members are skipped,
+    // because other nodes forward the gossip to them. A request would also prolong the temporary contact with them.
     for (const id of listPeerIds()) {
       const needsDirectRequest =
         isCountedMember(id) && !reachability.hasHealthyP2pLink(id) && !partialView.isPassive(id);
@@ -446,8 +447,8 @@ export class Gossip {
     const records = this.#acks.findRecordsToAcknowledge(id, batchNumber);
     if (records === null) return;
 
-    // An invalid signature is not reported as misbehaviour. A third member may have sent this member other records
-    // under the same batch number.
+    // An invalid signature is not reported as misbehaviour, because the member may be innocent. A malicious node may
+    // have sent it different records under the same batch number.
     const isSignatureValid = this.#verifyAndCollectSignature(id, records, signature);
     const completedWrites = this.#acks.handleBatchAck(id, batchNumber, isSignatureValid);
     this.#replyToCompletedWrites(completedWrites);
@@ -566,8 +567,8 @@ export class Gossip {
   }
 
   /**
-   * Verifies and counts the signatures that a relay has forwarded. A relay loses its trust by forwarding bad
-   * signatures.
+   * Verifies and counts the signatures that another node (the relay) has forwarded. A relay that forwards invalid
+   * signatures is no longer trusted for this batch.
    */
   #countRelayedAcks(relay: NodeId, batchNumber: number, signatures: RelayedAcks['signatures']): void {
     for (const { member, signature } of signatures) {
@@ -620,8 +621,8 @@ export class Gossip {
   }
 
   /**
-   * Starts the write's collection of signatures with this node's own signature. Signing before the flush is safe,
-   * because the reply is sent only once the records are durable.
+   * Starts the write's collection of signatures with this node's own signature. The records are not on disk yet. That
+   * is safe, because the reply is sent only after they are.
    *
    * @returns The collection, or null if the client did not request signatures or nothing was written.
    */

@@ -28,7 +28,7 @@ export interface GossipOptions {
   readonly relayBatchingMs: number;
   /**
    * How long a write in a large cluster waits for forwarded acknowledgements before this node requests them directly.
-   * The default of 1000 ms is an estimate. It is ten times as long as a majority takes among 1,000 simulated nodes.
+   * The default is 1000 ms. Among 1,000 simulated nodes, a majority acknowledges in about a tenth of that time.
    */
   readonly relayedAckWaitMs: number;
 }
@@ -41,8 +41,8 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
 };
 
 /**
- * After a record has arrived by gossip or by a push, the node expects further records to arrive like that for this
- * long. The value is an estimate, and equals two HTTP long polls.
+ * After a record has arrived by gossip or by a push, the node assumes for this long that this route still works. The
+ * value is an estimate.
  */
 export const RECENT_DELIVERY_WINDOW_MS = 2_000;
 
@@ -61,9 +61,8 @@ export interface SendPauseOptions {
   /** Each further record in the window lengthens the pause by this much. */
   readonly pausePerRecordMs: number;
   /**
-   * The minimum pause for each point by which the local health multiplier exceeds 1. That multiplier (local-health.ts)
-   * is 1 on a healthy node, and rises up to 9 with overload. Raising this option delays records after the JavaScript
-   * garbage collector has paused the node.
+   * The minimum pause per point of overload. A node has one point for every 200 ms by which its timers fire late, up to
+   * 8 points (local-health.ts). A high value delays records after every pause for garbage collection.
    */
   readonly pausePerOverloadPointMs: number;
   /** The upper limit of the pause. Raising it saves processor time, but delays writes. */
@@ -72,8 +71,8 @@ export interface SendPauseOptions {
 
 export interface GossipBatcherOptions extends SendPauseOptions {
   /**
-   * The pause after a full batch. The default of 1 ms means the next turn of the event loop. With 20 ms, values of
-   * 60 KB accumulated in the queue, and anti-entropy sent them a second time.
+   * The pause after a full batch. The default of 1 ms only yields to the event loop. A pause of 20 ms proved too long:
+   * large values piled up in the queue, and anti-entropy sent them a second time.
    */
   readonly pauseAfterFullBatchMs: number;
   /** The maximum size of the records in one batch. The default is 256 KiB. */
@@ -92,7 +91,7 @@ export const GOSSIP_BATCHER_DEFAULTS: GossipBatcherOptions = {
   maxRecordsWithoutPause: 11,
   // The pause is about 20 ms at 250 writes per second.
   pausePerRecordMs: 1.5,
-  // One point means that this node's timers fire 200 ms late, so the pause is twice their delay, up to `maxPauseMs`.
+  // The pause is twice the delay of this node's timers, up to `maxPauseMs`.
   pausePerOverloadPointMs: 400,
   // 99 % of gossiped records must arrive within 100 ms, and the pause may take half of that time.
   maxPauseMs: 50,
@@ -142,9 +141,9 @@ export interface AnnouncementQueueOptions {
   /** The maximum size of the queued records. The default is 1 MiB. */
   readonly maxQueuedBytes: number;
   /**
-   * The upper limit of the random delay before an announcement. The mean delay is half as long. The default is 60 ms. A
-   * member omits the records that another member has announced during its delay. Gossip takes only a few ms, so only
-   * one or two out of twenty members send the announcement.
+   * The upper limit of the random delay before an announcement. The default is 60 ms. The delay avoids duplicates,
+   * because a member skips the records that another member announces first. Typically, only one or two out of twenty
+   * members send an announcement.
    */
   readonly maxDelayMs: number;
 }
@@ -181,8 +180,8 @@ export interface AckRequestOptions {
    */
   readonly maxQueuedRecords: number;
   /**
-   * Whenever this many bytes have been queued for a member, the records of finished writes are removed from its queues.
-   * The default is 4 MiB, as for pushes. A member that does not respond costs this much memory.
+   * Each time this many bytes have been queued for a member, the node removes the queued records whose writes no longer
+   * wait. This bounds the memory that an unresponsive member costs. The default is 4 MiB.
    */
   readonly cleanupAfterBytes: number;
   /** The pause after the first failed request. It doubles with each further failure. The default is 100 ms. */
@@ -203,8 +202,8 @@ export const ACK_REQUEST_DEFAULTS: AckRequestOptions = {
 
 /**
  * How long this node waits for a member to acknowledge a gossiped write, before it sends the member a direct request.
- * The value is an estimate. On a fully loaded machine, the worst 99th percentile of a write's latency was 114 ms.
- * Raising it delays the writes whose gossip was lost.
+ * For comparison, 99 % of writes took at most 114 ms on a fully loaded machine. Raising the value delays the writes
+ * whose gossip was lost.
  */
 export const GOSSIP_ACK_WAIT_MS = 400;
 

@@ -99,6 +99,7 @@ export class PushQueues {
     const records = queue.records.dequeue(maxBytes);
     // If records remain in the queue, they did not fit into this push.
     const isPushFull = queue.records.length > 0;
+    // `always` asserts an invariant. `sometimes` marks a case that the tests should reach.
     always(records.length > 0, 'a push carries a record');
     sometimes(isPushFull, 'a push is full');
 

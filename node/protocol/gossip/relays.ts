@@ -30,7 +30,7 @@ interface ReturnPath extends AwaitedBatch {
   readonly acceptedCountBySender: Map<NodeId, number>;
 }
 
-/** The maximum number of acknowledgements that are queued for a batch that this node has not processed yet. */
+/** The maximum number of acknowledgements that are queued for a batch while its previous hop is still unknown. */
 const MAX_EARLY_ACKS = MAX_RELAYED_ACKS;
 
 /** Collects acknowledgements for forwarding. Points in time are in ms on the monotonic clock. */
@@ -66,8 +66,8 @@ export class AckRelay {
     const previousCount = path.acceptedCountBySender.get(sender) ?? 0;
 
     const senderAllowance = maxAcksPerSender - previousCount;
-    const queueCapacity = path.previousHop === null ? MAX_EARLY_ACKS - path.queuedAcks.length : Infinity;
-    const allowedCount = Math.max(0, Math.min(senderAllowance, queueCapacity));
+    const freeQueueSlots = path.previousHop === null ? MAX_EARLY_ACKS - path.queuedAcks.length : Infinity;
+    const allowedCount = Math.max(0, Math.min(senderAllowance, freeQueueSlots));
     const acceptedAcks = message.signatures.slice(0, allowedCount);
 
     path.acceptedCountBySender.set(sender, previousCount + acceptedAcks.length);

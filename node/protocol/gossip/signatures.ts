@@ -12,7 +12,7 @@ interface SignatureGroup {
   readonly signatureByMember: Map<NodeId, Uint8Array>;
 }
 
-/** Holds the members' signatures for one write. They are grouped, because most members sign the same batch. */
+/** Holds the members' signatures for one write. Most members sign the same list of records, so they share a group. */
 export class SignatureCollection {
   /** The key of a group is the concatenation of its record ids. */
   readonly #groups = new Map<string, SignatureGroup>();

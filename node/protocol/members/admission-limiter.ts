@@ -6,9 +6,10 @@ import type { NodeId } from '../ids.ts';
 import { NEWCOMER_RETENTION_MS, MAX_WAITING_NEWCOMERS, type MembershipOptions } from './options.ts';
 
 /**
- * Limits admissions with a token bucket. The bucket does not apply during the founding period, in which a new cluster
- * forms. That period begins with this node's first admission, and allows a fixed number of admissions. All times are on
- * the monotonic clock.
+ * Limits admissions with a token bucket. All times are on the monotonic clock.
+ *
+ * A new cluster must admit many members at once. This node's first admission therefore starts a "founding period", in
+ * which the bucket does not apply. The node admits up to `maxFounders` newcomers in that period.
  */
 export class AdmissionLimiter {
   readonly #options: MembershipOptions;
@@ -37,7 +38,7 @@ export class AdmissionLimiter {
    */
   tryAcquire(newcomer: NodeId, turnsAhead: number, nowMs: number): boolean {
     const { foundingPeriodMs, maxFounders, turnMs } = this.#options;
-    // Before the first admission, this is 0, because the founding period begins with this call.
+    // The first call starts the founding period, so 0 ms have passed on that call.
     const msSinceFounding = nowMs - (this.#foundingStartMs ?? nowMs);
     const isFounding = msSinceFounding < foundingPeriodMs;
 

@@ -121,8 +121,8 @@ export class CertificateIndex {
   }
 
   /**
-   * Returns whether the key holds another member's admission of a node that is already on the member list, so that the
-   * list need not be computed again. The key must already have been indexed.
+   * Returns whether the key only repeats the admission of a node that is already on the member list. The list then need
+   * not be computed again. The key must already have been indexed.
    */
   isRedundantAdmission(key: string, memberList: ReadonlySet<NodeId>): boolean {
     const parties = parseCertificateKey(key);
@@ -256,8 +256,10 @@ export class CertificateIndex {
   }
 
   /**
-   * Lists the members that this node admitted and that have since left the cluster. The result is empty as long as some
-   * current member is on the list only because of a certificate that a departed member signed.
+   * Lists the members that this node admitted and that have since left the cluster.
+   *
+   * Deleting their certificates would also break the chains of admissions that run through them. If that would drop a
+   * current member from the list, the result is empty.
    */
   #listUnneededDepartedMembers(): readonly NodeId[] {
     const { self } = this.#dependencies;

@@ -1,20 +1,18 @@
 /**
  * Defines membership certificates, and creates and parses them. A certificate is an ordinary signed record by which one
- * party (the admitter) admits a node to the cluster, or removes it. The record's author, timestamp and sequence number
- * show who made the decision, when, and in which order. The certificate has a reserved key, which only the admitter may
- * write (state/reserved.ts):
+ * party (the admitter) admits a node to the cluster, or removes it. The certificate has a reserved key, which only the
+ * admitter may write (state/reserved.ts):
  *
  *     key      \0aethel/<admitter>/member/<member>
  *     value    {"version":1,"roles":["replica"],"until":null}      The node is admitted.
  *              {"version":1,"roles":[],"until":null}               The node is revoked.
  *              {"version":1,"roles":[],"until":"heard"}            The node is forgotten until it reappears.
- *              no value                                            The certificate is withdrawn.
+ *              no value (the key is deleted)                       The certificate is withdrawn.
  *
  * A revocation is a value and not a delete, because the record of a delete is eventually garbage-collected.
  *
- * The admitter is usually a member. If the cluster has an operator (the holder of a key that admits and revokes
- * members), the admitter is the operator, who is not a node but signs records of the same form. certificate-index.ts
- * derives the member list from the certificates.
+ * The admitter is usually a member. A cluster may instead have an operator, who holds a special signing key and is then
+ * the admitter. certificate-index.ts derives the member list from the certificates.
  */
 import { CodecError } from '../codec.ts';
 import { isNodeId, type NodeId } from '../ids.ts';
@@ -95,7 +93,7 @@ export function parseCertificateAction(
 
 /**
  * Signs the operator's certificate for a node. The certificate replaces all of the operator's earlier certificates for
- * that node, and the operator does not need to know them.
+ * that node.
  *
  * @param wallMs The operator's clock, in ms since the epoch. It orders the certificates for one node.
  * @param indexInMillisecond The number of certificates that the operator has already signed with the same `wallMs`.
@@ -107,13 +105,14 @@ export function signCertificate(
   wallMs: number,
   indexInMillisecond = 0,
 ): VerifiedRecord {
-  // The operator stores no counter, so the sequence number is derived from the clock. The 1 stands in for the last
-  // sequence number that was used. The `dot` below is the record's author and sequence number.
+  // The operator stores no counter, so it passes 1 as its last sequence number. The function then returns the clock's
+  // time in microseconds.
   const sequence = computeStartSequence(1, wallMs) + indexInMillisecond;
   const fields = {
     key: toCertificateKey(operator.id, member),
-    // The member list contains only nodes that the operator has admitted, so a plain delete suffices to forget a node.
+    // With an operator, a node is a member only while it is admitted. Withdrawing the certificate thus forgets it.
     value: action === 'forget' ? null : VALUE_BY_ACTION[action],
+    // A dot is the pair of a record's author and sequence number.
     dot: { author: operator.id, sequence },
     // The context lists what a record replaces, which here is every lower sequence number of the operator.
     context: [{ author: operator.id, sequence: sequence - 1 }],

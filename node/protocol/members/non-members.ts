@@ -1,12 +1,12 @@
 /**
- * Keeps non-members out of the cluster, by closing their connections and ignoring their messages. The roster
- * (roster.ts) supplies the rule that decides who may take part. If the cluster has an operator (the holder of a key
- * that admits members), the rule excludes every node that the operator has not admitted. Otherwise it excludes the
- * nodes that this node has revoked.
+ * Keeps non-members out of the cluster, by closing their connections and ignoring their messages.
  *
- * A member that was just revoked gets a short grace period, so that it can still learn of its revocation. It then stops
- * accepting writes from clients, which no other node would replicate. A node that is recovering a lost member list
- * grants no grace period, because the revocations that it receives are old.
+ * roster.ts supplies the rule that decides who may take part. If the cluster has an operator (the holder of a key that
+ * admits members), the rule excludes every node that the operator has not admitted. Otherwise it excludes the nodes
+ * that this node has revoked.
+ *
+ * A member that was just revoked stays connected for a short grace period, so that it can learn of its revocation.
+ * Otherwise it would keep accepting writes from clients, and no other node would replicate them.
  */
 import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
@@ -71,7 +71,8 @@ export class NonMembers {
     const { step, contact, requestTick, hasMemberList } = this.#dependencies;
 
     const previousGraceCount = this.#peersInGracePeriod.size;
-    // The first rule revokes nobody, because it only states who was excluded already.
+    // A grace period is only for a fresh revocation. The first rule contains only old exclusions, and so do the rules
+    // that arrive while this node is recovering its member list.
     const grantsGracePeriod = this.#isAllowed !== null && hasMemberList();
     if (grantsGracePeriod) {
       for (const id of contact.listPeerIds()) {

@@ -26,14 +26,14 @@ export interface MembershipOptions {
    */
   readonly zone: string | null;
   /**
-   * The maximum length of the member list, including this node. The default of 4096 is the number of members that a
-   * node can store (`contact/options.ts`).
+   * The maximum length of the member list, including this node. The default is 4096, which matches the limit in
+   * `contact/options.ts`.
    */
   readonly maxMembers: number;
   /**
-   * The length of the founding period, which begins with a node's first admission. During this period, the node admits
-   * other nodes without delay. The default is 10000 ms. Nodes that start together must all be members before any of
-   * them accepts a write, or a minority could mistake itself for a majority.
+   * The length of the founding period, which begins when this node first admits another node. During this period,
+   * admissions are not rate-limited. The default is 10000 ms. Nodes that start together must all become members before
+   * any of them accepts a write. Otherwise a minority could mistake itself for a majority.
    */
   readonly foundingPeriodMs: number;
   /** The most nodes that a node admits during the founding period. The default is 32. Other members admit the rest. */
@@ -44,7 +44,7 @@ export interface MembershipOptions {
   readonly admissionIntervalMs: number;
   /**
    * The largest cluster in which all members may admit a newcomer at the same time. In a larger cluster, the members
-   * take turns. The default of 8 is the number of neighbours, which are the members that a node monitors closely.
+   * take turns. The default is 8.
    */
   readonly maxSimultaneousAdmitters: number;
   /**
@@ -53,9 +53,9 @@ export interface MembershipOptions {
    */
   readonly turnMs: number;
   /**
-   * How long a neighbour must be silent on both transports before this node suspects that it is down (suspicions.ts).
-   * The default of 2000 ms is an estimate of how long a restart or a first contact takes. A higher value delays the
-   * choice of another neighbour.
+   * How long a neighbour (a member that this node monitors closely) must be silent on both transports before this node
+   * suspects it. The default of 2000 ms is an estimate of how long a restart or a first contact takes. With a higher
+   * value, a dead neighbour is replaced later.
    */
   readonly suspectAfterMs: number;
   /**
@@ -123,8 +123,8 @@ export const REFUSAL_EVENT_INTERVAL_MS = 60_000;
 // ── trust-closure.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Limits the search through the certificates that finds the members. The search visits at most `VISITED_NODES_FACTOR *
- * maxMembers` nodes. The factor leaves room for the nodes that have left the cluster. The value is an estimate.
+ * This node finds the members by following the certificates from node to node. The search stops after visiting
+ * `VISITED_NODES_FACTOR * maxMembers` nodes. The factor, an estimate, leaves room for nodes that have left the cluster.
  */
 export const VISITED_NODES_FACTOR = 4;
 

@@ -75,8 +75,11 @@ interface PresenceTracker {
 }
 
 /**
- * The inherited fields are `step` (the current step of the protocol core, which provides the time and takes events),
- * `contact` (the links to peers) and `hasMemberList` (false while this node is recovering a lost member list).
+ * These fields are inherited:
+ *
+ * - `step` is the current step of the protocol core. It provides the time and emits events.
+ * - `contact` holds the links to peers.
+ * - `hasMemberList` returns false while this node is recovering a lost member list.
  */
 export interface RosterDependencies extends NonMembersDependencies {
   readonly self: NodeId;
@@ -115,6 +118,9 @@ export class Roster {
   readonly #dependencies: RosterDependencies;
   readonly #options: MembershipOptions;
   #memberList: ReadonlySet<NodeId>;
+  /**
+   * Excludes nodes by a *rule*, which is a function that tells whether a node may take part. It starts without a rule.
+   */
   readonly #nonMembers: NonMembers;
   readonly #admissionLimiter: AdmissionLimiter;
   readonly #certificateIndex: CertificateIndex;
@@ -294,7 +300,7 @@ export class Roster {
 
   /**
    * Returns the entries to write for a request. These are either a client's entries, or this node's own records: the
-   * end of its audit log, certificates, or a shutdown notice.
+   * latest hash of its audit log, certificates, or a shutdown notice.
    */
   createWriteEntries(request: WriteRequest): readonly WriteEntry[] {
     const { entries, shutdown, verdict: membershipDecision, auditEnd } = request;
@@ -353,8 +359,8 @@ export class Roster {
   /** Returns the deletes of this node's obsolete certificates, once after each change of the membership records. */
   #takeCleanupEntries(): readonly WriteEntry[] {
     if (this.#isCleanupDone || this.#options.operator !== null) return [];
-    // During a recovery from lost records, the certificate that removes a forgotten member must stay. Without that
-    // certificate, the recovery would wait for the member again.
+    // A recovery from lost records waits for the members. It needs the certificates that remove members, or it would
+    // wait for those former members too. The cleanup is therefore postponed during a recovery.
     if (!this.#dependencies.countsForQuorum()) return [];
 
     this.#isCleanupDone = true;
@@ -449,9 +455,8 @@ export class Roster {
     for (const key of membershipKeys) this.#certificateIndex.indexKey(key);
     this.#isCleanupDone = false;
 
-    // Computing the list reads all certificates, so it is skipped if possible. In a large cluster, most new
-    // certificates admit a node that is already a member. The shortcut applies only until `NonMembers` has a rule,
-    // which is the function that decides which nodes may take part.
+    // Computing the list reads all certificates, so it is skipped if the new certificates only admit existing members.
+    // That is common in a large cluster. Once a rule excludes nodes, the list is always computed.
     const isRedundant = (key: string): boolean =>
       this.#certificateIndex.isRedundantAdmission(key, this.#memberList);
     if (!this.#nonMembers.hasRule && membershipKeys.every(isRedundant)) return;
@@ -483,7 +488,8 @@ export class Roster {
       'a revoked member is not on the list',
     );
 
-    // Neither of the following rules excludes a member that has left, because such a member may come back.
+    // The rule is based on admissions and revocations, and not on `newList`. A member that has left is missing from
+    // `newList`, but must be able to come back.
     if (operatorAdmittedIds !== null) {
       this.#onOperatorListChanged(operatorAdmittedIds);
     } else if (this.#options.operator === null) {
@@ -499,7 +505,8 @@ export class Roster {
     // If no peer was seen recently, the list cannot be arriving piecemeal from a peer. It must have come from this
     // node's disk, or directly from the operator.
     const isIsolated = ![...contact.listPeerIds()].some(wasSeenRecently);
-    // A newcomer that knows only its own certificate would exclude every member from which it could fetch the others.
+    // A newcomer that has only its own certificate must not enforce the list. It would exclude all other members, and
+    // could then never fetch their certificates.
     const knowsOnlyOwnAdmission = !hasMemberList() && operatorList.size === 1 && operatorList.has(self);
     const isListComplete = isIsolated && !knowsOnlyOwnAdmission;
 
@@ -514,7 +521,7 @@ export class Roster {
    */
   #canEnforceList(operatorList: ReadonlySet<NodeId>): boolean {
     const { contact, wasSeenRecently, hasCaughtUp, hasMemberList } = this.#dependencies;
-    // Having caught up is not enough. Empty nodes that see only each other catch up without meeting any member.
+    // `hasCaughtUp` alone is not enough, because two empty nodes can catch up with each other without meeting a member.
     if (hasCaughtUp() && hasMemberList()) return true;
     return [...contact.listPeerIds()].some((id) => operatorList.has(id) && wasSeenRecently(id));
   }
@@ -526,7 +533,7 @@ export class Roster {
 
   /**
    * Returns whether this node has had direct contact with a majority of the members. Members that are only presumed to
-   * be up are not included: just after a start, nobody has yet reported the members beyond a partition as down.
+   * be up do not count, because just after a start, even unreachable members have not been reported as down yet.
    */
   #hasContactWithMajority(): boolean {
     const { contact, presence, view, wasSeenRecently, computeMajoritySize } = this.#dependencies;
@@ -559,8 +566,8 @@ export class Roster {
   }
 
   /**
-   * Counts the members whose turn to admit a newcomer comes before this node's turn. In a large cluster, members with
-   * smaller ids go first, and the others wait for the certificate to arrive.
+   * In a large cluster, members take turns to admit a newcomer, so that they do not all write a certificate. Members
+   * with smaller ids go first. This method counts the members that come before this node.
    */
   #countTurnsAhead(): number {
     const { self, wasSeenRecently } = this.#dependencies;

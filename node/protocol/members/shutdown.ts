@@ -1,10 +1,11 @@
 /**
  * Defines the shutdown notice, a signed record in which a member announces that it has stopped, or that it has left the
- * cluster permanently. The other members then leave that member out when they compute how many acknowledgements make a
- * majority. A member that has merely fallen silent still counts. Otherwise, the minority side of a network partition
- * could consider itself a majority (ADR 28).
+ * cluster permanently. The other members then no longer count that member when they compute a majority.
  *
- * The notice has a reserved key, which only the member itself may write (state/reserved.ts):
+ * A member that has merely fallen silent still counts. Otherwise, the minority side of a network partition could
+ * consider itself a majority (ADR 28).
+ *
+ * The notice has a reserved key, which only the member itself may write. The key ends in `rest`, as in "at rest".
  *
  *     key      \0aethel/<member>/rest
  *     value    {"version":1,"returns":true}      The member has stopped, and will return.

@@ -6,8 +6,9 @@
  *     key      \0aethel/<watcher>/suspects
  *     value    {"version":1,"suspects":{"<member>":<incarnation>,…}}
  *
- * A member's incarnation is the sequence number of that member's own suspects record, or 0 if it has none. A member can
- * therefore refute all suspicions against it by writing its own record again.
+ * Every member can be both a watcher and a suspect. If A suspects B, A's record names B together with B's incarnation.
+ * That is the sequence number of B's own suspects record, or 0 if B has none. The suspicion counts only while it names
+ * B's current incarnation. B therefore refutes all suspicions against it by writing its own record again.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import { getReservedPrefix } from '../state/reserved.ts';
@@ -16,7 +17,10 @@ import type { WriteEntry } from '../state/write.ts';
 /** Maps each suspected member to the incarnation in which it is suspected. */
 export type Suspects = ReadonlyMap<NodeId, number>;
 
-/** The most suspects in one record. A node that has lost contact with two thirds of its cluster suspects about 18. */
+/**
+ * The most suspects in one record. The limit is generous: a node suspects only members that it monitors. Even with two
+ * thirds of the cluster unreachable, it lists only about 18.
+ */
 export const MAX_SUSPECTS = 64;
 
 /** A node id has 52 characters, an incarnation has at most 16, and the JSON punctuation takes 4. */

@@ -9,10 +9,11 @@
  * 3. A running member refutes the suspicions by publishing a new incarnation, which invalidates all suspicions of the
  *    old incarnation.
  *
- * Suspicions and refutations are ordinary signed records (suspects.ts). They therefore travel over both transports, are
- * repaired when they get lost, and cannot be forged. An idle cluster writes no such records.
+ * Each member publishes its suspicions in one signed record of the replicated store, its suspects record (suspects.ts).
+ * The record's sequence number is the member's incarnation, so a member refutes suspicions by rewriting its record.
  *
- * A member that is down still counts towards the size of a write quorum.
+ * A member that is *down* still counts towards the size of a write quorum. After a long silence it becomes *absent*,
+ * and no longer counts.
  *
  * @see Das, Gupta, Motivala: SWIM, DSN 2002, section 4.2
  */
@@ -52,14 +53,11 @@ export interface SuspicionsDependencies {
     /** Notes that the member is running, because a new record that it signed has arrived. */
     markSeenIndirectly(id: NodeId): void;
   };
-  /** Returns whether this node has recently received a message from the member, over either transport. */
+  /** Returns whether this node has recently received a message from the member. */
   readonly wasSeenRecently: (id: NodeId) => boolean;
 }
 
-/**
- * The content of one member's suspects record. Each member has one such record, which lists the members that it
- * suspects.
- */
+/** The content of one member's suspects record. */
 interface SuspectsRecord {
   /** The incarnation of the record's author, which is the record's sequence number. */
   readonly incarnation: number;
@@ -70,8 +68,8 @@ interface SuspectsRecord {
 interface LocalSuspicion {
   readonly incarnation: number;
   /**
-   * This node does not try the neighbour again before this time on the monotonic clock, even if the neighbour refutes
-   * the suspicion.
+   * This node keeps the suspicion until this time on the monotonic clock, even if the neighbour refutes it earlier.
+   * That delays the next attempt to reach the neighbour.
    */
   readonly retryAtMs: number;
   /** Whether this node could reach no neighbour at all, in which case the fault may have been its own. */
@@ -86,8 +84,8 @@ interface ConfirmedSuspicion {
 }
 
 /**
- * This node does not publish a suspicion that this many members have already published. The number is one more than is
- * required, because one of those members may withdraw its suspicion.
+ * This node does not add its own suspicion if this many members already accuse the suspect. The number includes one
+ * spare accuser, in case another accuser withdraws.
  */
 const SUFFICIENT_SUSPICIONS = REQUIRED_SUSPICIONS + 1;
 
@@ -101,7 +99,7 @@ export class Suspicions {
   #indexedMembersVersion: number | null = null;
   /** All members, including this node. */
   #memberIds: ReadonlySet<NodeId> = new Set();
-  /** The members that have been silent for too long to count towards write quorums, without a shutdown notice. */
+  /** The absent members, except those that have announced their shutdown. */
   #absentMembers: readonly NodeId[] = [];
   /** Maps each suspect to the members that have published a valid suspicion against it. */
   #accusersBySuspect = new Map<NodeId, NodeId[]>();
@@ -127,9 +125,10 @@ export class Suspicions {
   }
 
   /**
-   * Reads a suspects record after the records of this reserved key have changed.
+   * Must be called when a key of the store has changed. If the key holds a suspects record, this method reads the
+   * record.
    *
-   * @returns Whether the key belongs to a suspects record. Other keys are ignored.
+   * @returns Whether the key holds a suspects record.
    */
   indexKey(key: string): boolean {
     const { replica, view, members } = this.#dependencies;
@@ -139,8 +138,8 @@ export class Suspicions {
     const [newestRecord] = replica.getLiveRecords(key);
     // The record's sequence number serves as the incarnation. Zero means that the member has written no such record.
     const incarnation = newestRecord?.dot.sequence ?? 0;
-    // A new incarnation shows that the author is running, unless the record was merely loaded from disk. During the
-    // loading, `activeMembers` is still null, so the first condition excludes that case.
+    // A new incarnation shows that the author is running. Records that are loaded from disk at startup show no such
+    // thing, and are skipped because `activeMembers` is still null at that time.
     if (view.activeMembers !== null && incarnation > this.#getIncarnation(author))
       members.markSeenIndirectly(author);
 
@@ -209,8 +208,8 @@ export class Suspicions {
 
     const absentMembers = otherMembers.filter((member) => !member.counts && !members.hasStopped(member.id));
     const absentIds = absentMembers.map(({ id }) => id).sort();
-    // A suspects record also names the absent members, but may be too small for all of them. Each node therefore begins
-    // with the ids that follow its own id, so that different nodes name different members.
+    // This node's suspects record must also name the absent members, but may be too small for all of them. Each node
+    // therefore begins with the ids that follow its own id, so that different nodes name different members.
     const idsAfterSelf = absentIds.filter((id) => id > self);
     const idsBeforeSelf = absentIds.filter((id) => id < self);
     this.#absentMembers = [...idsAfterSelf, ...idsBeforeSelf];
@@ -220,7 +219,7 @@ export class Suspicions {
 
   /**
    * Collects the valid suspicions. A suspicion is valid if its author and its suspect are both members, and it names
-   * exactly the suspect's current incarnation. A suspicion of a future incarnation could not be refuted.
+   * the suspect's current incarnation. Future incarnations are invalid too, because the suspect could not refute them.
    */
   #groupAccusersBySuspect(): Map<NodeId, NodeId[]> {
     const accusersBySuspect = new Map<NodeId, NodeId[]>();
@@ -241,8 +240,8 @@ export class Suspicions {
   /** Drops this node's suspicion of each member that was seen again, has refuted it, or was suspected without cause. */
   #dropOutdatedLocalSuspicions(): void {
     const { step, view, wasSeenRecently } = this.#dependencies;
-    // If a member that was suspected during this node's isolation is seen again, the isolation was probably the cause
-    // of all such suspicions.
+    // This node may have suspected neighbours while it was itself isolated. Once it sees one of them again, the
+    // isolation is over, and all suspicions from that time are dropped.
     const hasIsolationEnded = [...this.#localSuspicions].some(
       ([id, suspicion]) => suspicion.wasIsolated && wasSeenRecently(id),
     );

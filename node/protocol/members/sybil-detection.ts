@@ -22,7 +22,7 @@ export interface AdmissionGraph {
   readonly getNodesAdmittedBy: (admitter: NodeId) => Iterable<NodeId>;
 }
 
-/** Replaces the source of a member if chains from more than one source lead to that member. */
+/** Stored instead of a source if chains from more than one source lead to a member. */
 const SEVERAL_SOURCES = null;
 
 /** The node at which the chains of admissions to a member begin. */
@@ -31,8 +31,8 @@ type Source = NodeId | typeof SEVERAL_SOURCES;
 /**
  * Finds the members whose revocation would remove at least `minUnseenMembers` unseen members, highest count first.
  *
- * Such a group may depend on a single gateway, which is an unseen member that a seen member has admitted directly. The
- * result then names the gateway, because the seen member that admitted the gateway may be honest.
+ * A gateway is an unseen member that a seen member has admitted directly. Suppose that the seen member A admits the
+ * gateway G, and G admits many fake nodes. The result then names G and not A, because A may be honest.
  */
 export function findSuspiciousAdmitters(
   graph: AdmissionGraph,

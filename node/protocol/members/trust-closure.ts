@@ -14,10 +14,10 @@ import { VISITED_NODES_FACTOR } from './options.ts';
  * Returns the nodes that can be reached from `self` by following admissions, including members that have left.
  *
  * @param admissions Maps each node to the nodes that it has admitted.
- * @param maxMembers The search ends when it has found this many current members. Members with a shorter chain of
- *   admissions are found first, so a member that admits too many nodes cannot displace them.
- * @param hasLeft Returns whether a node is no longer a member. Such a node does not count towards `maxMembers`, but
- *   the search still follows its admissions.
+ * @param maxMembers The search ends when it has found this many current members. It prefers the members with the
+ *   shortest chains of admissions.
+ * @param hasLeft Returns whether a node is no longer a member. Such a node does not count towards `maxMembers`, but the
+ *   search still follows its admissions.
  */
 export function computeTrustClosure(
   self: NodeId,

@@ -1,6 +1,6 @@
 /**
- * Stores the node's current mode for the protocol core. The mode names the lung (one of the node's two transports, P2P
- * or HTTP) that carries data now, or is NONE if neither lung reaches a member. The rules for changing the mode are in
+ * Stores the node's current mode. A node has two transports, called lungs: P2P (gossip) and HTTP. The mode names the
+ * lung that carries data now, or is NONE if neither lung reaches a member. The rules for changing the mode are in
  * mode.ts.
  */
 import { always, sometimes } from '../assertions.ts';
@@ -19,6 +19,7 @@ export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;
 
 /** Holds the mode, the time at which it began, and the last switch. */
 export class CurrentMode {
+  /** Provides the time of the current step. A step is the handling of one event by the node's protocol logic. */
   readonly #step: Step;
   readonly #options: ModeOptions;
   #state: ModeState = INITIAL_MODE_STATE;
@@ -52,13 +53,13 @@ export class CurrentMode {
   }
 
   /**
-   * Decides the mode from the number of members that each lung reaches. The core calls this method after every step.
+   * Decides the mode from the number of members that each lung reaches. Is called after every step.
    *
    * @returns The switch to another mode, or null if the mode stays the same.
    */
   evaluate(evidence: ModeEvidence): ModeSwitch | null {
-    // Most steps do not change the evidence. There is then nothing to decide, unless the state is unsteady, which means
-    // that the mere passing of time can change it.
+    // Most steps do not change the evidence. There is then nothing to decide, unless a delayed switch back to P2P is
+    // pending. `isSteady` is false in that case.
     const { p2pReachedCount, httpReachedCount } = this.#evidence;
     const isEvidenceUnchanged =
       p2pReachedCount === evidence.p2pReachedCount && httpReachedCount === evidence.httpReachedCount;
@@ -94,7 +95,8 @@ export class CurrentMode {
       'the mode is NONE only while no lung reaches a member',
     );
 
-    // `sometimes` only marks a rare case for the coverage report. A flap is a stay in P2P that ends after a short time.
+    // `sometimes` only marks a rare case that the tests should reach. P2P flaps if it fails again soon after a switch
+    // to it.
     sometimes(state.flapCount > 1, 'P2P flaps');
   }
 

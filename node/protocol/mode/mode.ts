@@ -87,7 +87,7 @@ export function computeModeTransition(
 }
 
 /**
- * Returns whether the mode stays the same for as long as the evidence does, which means that no failback is pending.
+ * Returns whether the mode has settled. This is false while a failback is waiting for its delay to pass.
  *
  * @param evidence The evidence that led to this state.
  */

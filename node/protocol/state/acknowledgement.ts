@@ -1,8 +1,8 @@
 /**
  * Signs and verifies acknowledgements. An acknowledgement is a member's signed statement that certain records are on
- * its disk. A write that must reach several members (the `w=` parameter) counts only these signatures, so nobody can
- * acknowledge in another member's name. The node that wrote the records verifies each acknowledgement, and passes it on
- * to its client on request (ADR 33).
+ * its disk. A client can require that its write reaches several members. The node that handles the write then waits for
+ * their acknowledgements. It verifies each signature, so nobody can acknowledge in another member's name (see ADR 33 in
+ * docs/adr).
  *
  * The member signs these bytes:
  *
@@ -10,8 +10,8 @@
  *     32 bytes    the public key of the member
  *     32 bytes    the id of each record, in the order in which the records were sent
  *
- * The ids bind the signature to these records, to their author, and so to the cluster. Replaying an acknowledgement is
- * harmless, because it can only confirm the same records again.
+ * Because the signature covers the ids, a replayed acknowledgement is harmless. It can only confirm the same records
+ * again.
  */
 import { toPublicKey, type NodeId, type RecordId } from '../ids.ts';
 import { verifySignature } from './signature.ts';
@@ -21,8 +21,8 @@ const DOMAIN_PREFIX = Buffer.from('aethel/ack/v1\0', 'latin1');
 const RECORD_ID_BYTES = 32;
 
 /**
- * Signs an acknowledgement for a batch of received records. Call this function in the step that merges the records.
- * That is safe, because a step's messages are sent only after its records are on disk.
+ * Signs an acknowledgement for a batch of received records. It may be called before the records are on disk, because
+ * the node holds back the message with the signature until they are.
  *
  * @param refusedCount How many of the records this node refused. A batch with a refused record is not acknowledged.
  * @returns The signature of 64 bytes, or the empty `NOT_ACKNOWLEDGED`.
@@ -32,7 +32,12 @@ export type AcknowledgementSigner = (
   refusedCount: number,
 ) => Uint8Array;
 
-/** @param sign Creates an Ed25519 signature with the key of `self`. */
+/**
+ * Creates the function with which this node signs its acknowledgements.
+ *
+ * @param self The id of this node.
+ * @param sign Creates an Ed25519 signature with this node's private key.
+ */
 export function createAcknowledgementSigner(
   self: NodeId,
   sign: (bytes: Uint8Array) => Uint8Array,

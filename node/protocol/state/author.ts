@@ -1,7 +1,7 @@
 /**
  * Creates the records that this node writes, for the replica (replica.ts). Each record gets a dot (its author and
- * sequence number) and a context (the dots of the records that it replaces). A new record is a draft, which is signed
- * only at the end of the protocol core's current step (log/author-log.ts).
+ * sequence number) and a context (the dots of the records that it replaces). A new record is an unsigned draft, which
+ * log/author-log.ts signs later.
  */
 import type { NodeId } from '../ids.ts';
 import { compactAuthorRanges, computeContext, type ReplacedRecord } from './context.ts';
@@ -31,13 +31,14 @@ export class Author {
    * Computes the context of a write that replaces the given records. A context stores its dots as ranges of sequence
    * numbers.
    *
-   * If this node's own dots take too many ranges, the oldest ranges are joined. A joined range also covers the gaps
-   * between them, so it could replace a write that this node has lost. The limit is therefore high (`unconfirmed`)
-   * until the node is sure to have all its own writes, and low (`confirmed`) from then on.
+   * If this node's own dots take too many ranges, the oldest ranges are joined. For example, 1-5 and 20-25 become 1-25.
+   * The write would then also replace this node's write number 10, even if the node has lost it. The limit is therefore
+   * high (`unconfirmed`) until the node is sure to have all its own writes, and low (`confirmed`) from then on.
    *
    * @param replacedRecords The known records of the key. The list must include all of the key's current records.
    */
   computeWriteContext(replacedRecords: readonly ReplacedRecord[]): readonly DotRange[] {
+    // Two ranges can be joined safely if this node has seen every write between them.
     const context = computeContext(replacedRecords, (author, from, to) =>
       this.#seenDots.hasAll(author, from, to),
     );

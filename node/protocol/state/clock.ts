@@ -61,9 +61,9 @@ export function isTooFarAhead(timestamp: Timestamp, wallMs: number, maxLeadMs: n
 }
 
 /**
- * Returns the timestamp for a local write that replaces the given records. A write with a lower timestamp than these
- * records would lose against them. The clock is normally ahead of them, but may be behind after it has been reset. The
- * result is therefore also greater than the records' timestamps, except for those that are too far ahead to be trusted.
+ * Returns the timestamp for a local write that replaces the given records. The result is greater than their timestamps,
+ * because the write would otherwise lose against them. The clock alone does not ensure that, because it may have been
+ * reset. Timestamps that are too far ahead are ignored.
  */
 export function computeTimestampAfter(
   clock: Timestamp,

@@ -1,15 +1,12 @@
 /**
- * Keeps tombstones (the signed records of deletes) after they have been garbage-collected. live-records.ts owns this
- * store.
+ * Keeps tombstones (the signed records of deletes) after they have been garbage-collected.
  *
  * A collected tombstone is no longer part of the replicated state: the Merkle root does not include it, and it is not
- * sent to other members. But it still proves that certain values were deleted, and a backup or a long-absent member may
- * still have such a value. If a member offers one of these values, the tombstone returns to the replicated state, and
- * so reaches that member. No node therefore has to trust another node's unsigned claim that a value was deleted (ADR
- * 36).
+ * sent to other members. It is kept because a backup or a long-absent member may still have the deleted value. If a
+ * member offers that value, this node puts the tombstone back into the replicated state. The member then receives the
+ * tombstone as signed proof of the delete (ADR 36).
  *
- * If there are too many collected tombstones, in total or for one key, the oldest are forgotten. After that, the only
- * trace of those deletes is the version vector, which lists the writes that this node has seen.
+ * If there are too many collected tombstones, in total or for one key, the oldest are forgotten for good.
  */
 import type { RecordId } from '../ids.ts';
 import {
@@ -49,8 +46,8 @@ export class CollectedTombstones {
   }
 
   /**
-   * Returns the collected tombstones of a key in the order in which merge.ts ranks records. That order generally puts
-   * the newest first.
+   * Returns the collected tombstones of a key, sorted by `compareRecords` in merge.ts with the winner first. The winner
+   * is usually the newest.
    */
   getByKey(key: string): readonly SignedRecord[] {
     if (this.#store === null || this.#store.count === 0) return NO_TOMBSTONES;
@@ -88,9 +85,9 @@ export class CollectedTombstones {
   /**
    * Forgets old tombstones, and returns their serial numbers.
    *
-   * When the store exceeds its limit, a batch of the oldest tombstones is chosen. Forgetting the whole batch at once
-   * would take too long, so the work is spread over many calls. A call stops once it has forgotten its share of the
-   * batch and the store is within its limit.
+   * When the store exceeds its limit, the oldest tombstones are chosen as a batch to forget. Forgetting the whole batch
+   * at once would take too long, so each call forgets `TOMBSTONES_FORGOTTEN_PER_CALL` of them. A call forgets more only
+   * while the store still exceeds its limit.
    */
   forgetOldest(): readonly number[] {
     const store = this.#store;

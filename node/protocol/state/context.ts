@@ -1,13 +1,14 @@
 /**
  * Computes and queries the context of a record. The context states which earlier records of the same key the record
- * replaces. Records are identified by their dot, which is their author and sequence number, so a context is a sorted
- * list of ranges of dots. A range holds one author's numbers that are greater than `after` (default 0) and at most
- * `sequence`. merge.ts uses contexts to decide which records of a key survive.
+ * replaces. merge.ts uses contexts to decide which records of a key survive.
  *
- * A plain version vector would state "all writes of this author up to this sequence number". With that, an author that
- * was restored from an old backup would claim to replace writes that it has lost. But every start of a node leaves a
- * gap in its sequence numbers (own-sequence.ts), and lost writes lie in such gaps. A range ends at a gap, and so never
- * includes lost writes (ADR 3).
+ * A record is identified by its dot, which is its author and sequence number. A context is a sorted list of ranges of
+ * dots. For example, `{ author, after: 4, sequence: 7 }` covers that author's numbers 5, 6 and 7. `after` defaults to
+ * 0.
+ *
+ * A context uses ranges because an author may be restored from an old backup, and thereby lose some of its own writes.
+ * Its new writes must not replace those unseen writes. A node's sequence numbers jump ahead at every start, so the lost
+ * writes lie in a gap between two ranges (ADR 3).
  *
  * @see https://github.com/basho/riak_kv/pull/1070 (per-key actor epochs)
  */
@@ -16,9 +17,10 @@ import { findFirstIndex } from './binary-search.ts';
 import { createDotRange, RECORD_LIMITS, type DotRange, type SignedRecord } from './record.ts';
 
 /**
- * A wildcard that stands for all authors in a context. The `sequence` of its range is a time in ms since the epoch, and
- * the context replaces all records of the key with a timestamp up to that time. No real author can have this id,
- * because it encodes the all-zero Ed25519 key, for which no signature is accepted.
+ * A wildcard that stands for all authors in a context. In a range with this author, `sequence` holds a time in ms since
+ * the epoch. The range covers all records of the key with a timestamp up to that time.
+ *
+ * No real author can have this id. It encodes the all-zero Ed25519 key, for which no signature is accepted.
  */
 export const ALL_AUTHORS = toNodeId(new Uint8Array(PUBLIC_KEY_BYTES));
 

@@ -1,24 +1,22 @@
 /**
- * Limits the size of the replica's version vector (replica.ts), which stores the sequence numbers that this node has
- * seen from each author as a list of ranges.
+ * Limits the size of a node's version vector. The vector tracks which records (signed writes) the node has seen. For
+ * each author, it stores the records' sequence numbers as a list of ranges, such as 1-5 and 8-9.
  *
- * There are gaps between the ranges, because a record is often replaced before other nodes receive it. Each range takes
- * 16 bytes, and a malicious member that skipped every other sequence number could create any number of ranges.
+ * The gaps arise because a record is often replaced by a newer record before this node receives it. Each range takes 16
+ * bytes, and a malicious author could create any number of ranges by skipping every other sequence number.
  *
- * A range is *dead* if all of its records have been replaced, and a dead range may be forgotten. The only cost is that
- * a member may send one of those records again, and must then be notified again that the record was replaced. A deleted
- * value could come back only if the record of its deletion was forgotten too (replacement-checker.ts).
+ * A range is *dead* if all of its records have been replaced. A dead range may be forgotten. If one of its records then
+ * arrives again, the newer record still replaces it. A deleted value could come back only if the node has also
+ * forgotten the record of the deletion (see replacement-checker.ts).
  */
 import { MAX_DEAD_RANGES, FORGET_FRACTION } from './options.ts';
 import type { LiveDots } from './memory/live-dots.ts';
 import type { VersionVector } from './version-vector.ts';
 
 /**
- * Removes old dead ranges from the vector if it has more than `maxDeadRanges` of them. The number of dead ranges is
- * estimated from below, so nothing is removed unless the limit is certainly exceeded.
+ * Removes the oldest dead ranges from the vector if it certainly has more than `maxDeadRanges` of them.
  *
- * @param liveRecords The records that have not been replaced: their number, and an index of their dots (their authors
- *   and sequence numbers).
+ * @param liveRecords The records that have not been replaced. `liveDots` indexes them by author and sequence number.
  */
 export function forgetDeadRanges(
   vector: VersionVector,
@@ -29,8 +27,8 @@ export function forgetDeadRanges(
   maxDeadRanges: number = MAX_DEAD_RANGES,
 ): void {
   // Each live record keeps at most one range alive, so this difference is a lower bound for the number of dead ranges.
-  const deadRangeCount = vector.rangeCount - liveRecords.count;
-  if (deadRangeCount <= maxDeadRanges) return;
+  const minDeadRangeCount = vector.rangeCount - liveRecords.count;
+  if (minDeadRangeCount <= maxDeadRanges) return;
 
   const liveDots = liveRecords.liveDots;
   const authors = vector.listAuthors().map((author) => ({
@@ -39,9 +37,9 @@ export function forgetDeadRanges(
   }));
   const authorsByMostDead = authors.toSorted((a, b) => b.deadCount - a.deadCount);
 
-  // The target is somewhat below the limit, so that the next new range does not exceed the limit again.
+  // The target is below the limit by `FORGET_FRACTION`, so that the next new range does not exceed the limit again.
   const targetDeadCount = Math.floor(maxDeadRanges * (1 - FORGET_FRACTION));
-  let remainingToForget = deadRangeCount - targetDeadCount;
+  let remainingToForget = minDeadRangeCount - targetDeadCount;
   for (const { author, deadCount } of authorsByMostDead) {
     if (remainingToForget <= 0 || deadCount <= 0) return;
 

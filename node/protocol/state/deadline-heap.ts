@@ -7,8 +7,8 @@ import { always } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 
 /**
- * The expiry time of one record. The record's key is left out to keep the size of a deadline fixed. The node's memory
- * quota counts `DEADLINE_BYTES` for each deadline, whereas a key could take 1 KiB.
+ * The expiry time of one record. It leaves out the record's key, so that every deadline takes the same amount of
+ * memory. The node's memory quota relies on that.
  */
 export interface Deadline {
   readonly id: RecordId;
@@ -79,8 +79,8 @@ export class DeadlineHeap {
   }
 
   /**
-   * Puts the deadline into the heap, starting at a free index. While the parent expires later or a child expires
-   * earlier, that entry moves into the free place, and its old place becomes the free one.
+   * Puts the deadline into the heap. The free place at `freeIndex` moves up or down until the deadline fits there. Each
+   * entry that it passes moves into the previous free place.
    */
   #sift(deadline: Deadline, freeIndex: number): void {
     let index = freeIndex;

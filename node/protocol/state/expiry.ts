@@ -1,7 +1,8 @@
 /**
- * A tombstone is the record of a delete. This file defines how to recognise the tombstone of an expired value (ADR 59).
- * A timestamp consists of a wall time and a counter. In the tombstone of an expired value, the counter is 65535, which
- * the clock never produces (clock.ts).
+ * Defines how to recognise the tombstone of an expired value (ADR 59). A tombstone is the record of a delete.
+ *
+ * A timestamp consists of a wall time and a counter. The tombstone of an expired value has the counter 65535, which is
+ * one more than the clock ever produces.
  */
 import { MAX_CLOCK_COUNTER, type Timestamp } from './clock.ts';
 import type { LatticeRecord } from './record.ts';
@@ -9,11 +10,11 @@ import type { LatticeRecord } from './record.ts';
 const EXPIRY_COUNTER = MAX_CLOCK_COUNTER + 1;
 
 /**
- * Returns the timestamp for the tombstone that expires a record with the given timestamp. The result is later than the
- * given timestamp, and does not depend on which node writes the tombstone, or when.
+ * Returns the timestamp for the tombstone of an expired record, given that record's timestamp. The result is later than
+ * the record's timestamp, and every node computes the same result.
  */
 export function computeExpiryTimestamp({ wallMs, counter }: Timestamp): Timestamp {
-  // If the record already has this counter, only a later wall time makes the result later.
+  // A record that was not stamped by the clock may already have this counter. The wall time must then advance.
   const hasHighestCounter = counter === EXPIRY_COUNTER;
   return { wallMs: hasHighestCounter ? wallMs + 1 : wallMs, counter: EXPIRY_COUNTER };
 }

@@ -1,13 +1,11 @@
 /**
- * Defines stubs, which stand in for large records without holding their body (the encoded fields, including the value)
- * in memory.
+ * Defines stubs. A stub is a large record without its body, which is the encoded fields including the value. Stubs have
+ * two uses:
  *
- * Until a change is on disk, readers must still see the records as they were before the change. One small request can
- * replace thousands of large values, so these former records are remembered as stubs. The store on disk still has their
- * bodies until the change is durable.
- *
- * Code that does not need values also uses stubs of current records, because reading a large body may require disk
- * access.
+ * - They save memory for former records, which a change has replaced. Readers must still see these until the change is
+ *   on disk, and one small request can replace thousands of large values. Until then, the store on disk still has their
+ *   bodies.
+ * - They save disk reads for current records, when the caller does not need the values.
  */
 import type { RecordBodies } from './memory/record-bodies.ts';
 import { copyRecordWithBody } from './memory/packed-record.ts';
@@ -16,9 +14,8 @@ import { computeBodyLength, type SignedRecord } from './record.ts';
 /** A record that may be a stub. Despite the type's name, it may be a current record as well as a former one. */
 export interface FormerRecord extends SignedRecord {
   /**
-   * Reads the body from the store, and returns null if the store no longer has it. Only a stub has this function. Until
-   * its body is restored, a stub has empty `bytes`, like a record whose bytes were lost (see `isBodyAvailable` in
-   * memory/record-bodies.ts).
+   * Reads the body from the store, and returns null if the store no longer has it. Only a stub has this function. The
+   * `bytes` of a stub are empty.
    */
   readonly readBody?: () => Uint8Array | null;
   /** The length of the body in bytes. Only the stub of a current record has this field. */
@@ -39,8 +36,8 @@ export function createRecordStub(record: SignedRecord, serial: number, bodies: R
 }
 
 /**
- * Returns the complete record, and reads its body from the store if it is a stub. Once the change that removed the
- * record is on disk, the store no longer has the body, and the result still lacks it.
+ * Returns the record with its body. For a stub, the body is read from the store. If the store has already deleted the
+ * body, the result has empty `bytes`.
  */
 export function restoreRecordBody(record: FormerRecord): SignedRecord {
   if (record.readBody === undefined) return record;

@@ -1,12 +1,13 @@
 /**
  * Detects two kinds of incident that an operator should know about, while the replica (replica.ts) merges records:
  *
- * - An equivocation, in which an author has signed two different records with the same dot. A dot is a record's author
- *   and sequence number.
- * - A crowded key, which had too many siblings (concurrent, conflicting records). A write has therefore replaced some
- *   of them although the writer may never have seen them.
+ * - An equivocation: an author has signed two different records with the same dot. A dot is a record's author and
+ *   sequence number.
+ * - A crowded key: the key had so many siblings (concurrent, conflicting records) that a write has replaced even
+ *   siblings that the writer may never have seen.
  *
- * This file also limits how many records the replica keeps for one dot, and for one of the cluster's reserved keys.
+ * This file also limits how many records the replica keeps for one dot, and for one reserved key. Reserved keys hold
+ * the cluster's own data.
  */
 import { formatCommitEvidence } from './log/contradiction.ts';
 import { MAX_REMEMBERED_EQUIVOCATIONS, MAX_INCIDENTS_PER_STEP } from './options.ts';
@@ -21,7 +22,7 @@ export type Incident =
   /** A record has replaced `siblings` records of the key that its author may not have seen. */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number };
 
-/** Collects the incidents of one step of the protocol core. */
+/** Collects the incidents that occur while the protocol core processes one input, which is called a step. */
 export class IncidentCollector {
   /**
    * The incidents are created only in `drain`, because their evidence includes signatures, and a local record is signed
@@ -111,13 +112,14 @@ const MAX_RECORDS_PER_DOT = 8;
 const NO_RECORDS: readonly SignedRecord[] = [];
 
 /**
- * Returns the records that exceed a limit once the new record is added, and that must therefore be dropped. They may
- * include the new record. The choice does not depend on the order of arrival, so all nodes keep the same records:
+ * Returns the records that must be dropped because the new record exceeds a limit. They may include the new record. The
+ * choice does not depend on the order of arrival, so all nodes keep the same records:
  *
  * - Among the records with one dot, those with the smallest ids are kept.
- * - Among the records of one reserved key, those that rank highest in a conflict are kept. For an ordinary key, any
- *   node can end a large conflict by writing the key. A reserved key needs this limit, because only its owner may write
- *   it.
+ * - Among the records of one reserved key, those that rank highest in a conflict are kept.
+ *
+ * An ordinary key needs no limit, because any node can replace its siblings by writing the key. Only its owner may
+ * write a reserved key.
  *
  * @param recordsWithSameDot The replica's current records that have the new record's dot.
  * @param recordsWithSameKey The replica's current records that have the new record's key.
@@ -135,6 +137,7 @@ export function findSurplusRecords(
   const surplusForDot = recordsSortedById.slice(MAX_RECORDS_PER_DOT);
   if (!isReservedKeyFull) return surplusForDot;
 
+  // `live` lists the key's records that remain after the merge, with the highest rank first.
   const rankedRecords = mergeKey(recordsWithSameKey, newRecord).live;
   const surplusForKey = rankedRecords.slice(MAX_SIBLINGS);
   return [...surplusForDot, ...surplusForKey];

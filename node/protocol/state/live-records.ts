@@ -5,10 +5,11 @@
  *
  * The file uses these terms:
  *
- * - A record's *serial number* is the number under which the store on disk keeps it. Serial numbers start at 1.
+ * - A record's *serial number* identifies it on disk. Serial numbers start at 1.
+ * - A record's *stored form* is its encoding on disk.
  * - A record's *dot* is its author and the author's sequence number.
  * - *Siblings* are the live records of a key that was written concurrently.
- * - An old tombstone is *collected*: it stops being live, but is kept as proof of the delete (collected-tombstones.ts).
+ * - An old tombstone is *collected*: it stops being live, but is kept as proof of the delete.
  * - *Reserved keys* hold the cluster's own data. Each of them is owned by one node, which alone may write it.
  * - A *stub* stands in for a large record without holding its body in memory.
  */
@@ -37,10 +38,10 @@ import { isReserved, ReservedKeys } from './reserved.ts';
 import { TombstoneIndex, type CollectionLimits } from './tombstone-index.ts';
 import type { StoredDraft, StoredRecord } from './write.ts';
 
-/** A record that was read from the store at startup. */
+/** A record that was read from disk at startup. */
 export interface LoadedRecord {
   readonly serial: number;
-  /** The record's stored form (stored-form.ts). The bytes are valid only until the next record is read. */
+  /** The record's stored form. The bytes are valid only until the next record is read. */
   readonly bytes: Uint8Array;
 }
 
@@ -87,6 +88,7 @@ type RecordStoreView = Pick<
 export class LiveRecords {
   readonly #self: NodeId;
   readonly #bodies: RecordBodies;
+  /** The live records in memory. */
   readonly #store: RecordStore;
   readonly #trie = new MerkleTrie();
   readonly #tombstones = new TombstoneIndex();
@@ -125,7 +127,10 @@ export class LiveRecords {
     return root;
   }
 
-  /** Sets the trie entries for the keys of these records to the live ids that pass the filter. Returns the new root. */
+  /**
+   * Rewrites the trie entry of each record's key, so that it lists only the live records that pass `shouldInclude`.
+   * Returns the new root.
+   */
   #rewriteTrieEntries(records: readonly SignedRecord[], shouldInclude: (id: RecordId) => boolean): Digest {
     for (const { key } of records) {
       const liveIds = this.#store.getLiveRecordsOrStubs(key).map(({ id }) => id);
@@ -185,9 +190,9 @@ export class LiveRecords {
   }
 
   /**
-   * Returns true only if it is certain that the record's key has no live record yet. The check needs the hash of the
-   * key, which is part of `storedForm`. Only records that arrived in a message have that field, so the result is false
-   * for all other records.
+   * Returns true if the record's key certainly has no live record yet. This quick check works only for records that
+   * arrived in a message, because it reads the hash of the key from their `storedForm`. For other records, it returns
+   * false.
    */
   isFirstOfKey(record: SignedRecord): record is ReceivedRecord {
     return (
@@ -242,19 +247,23 @@ export class LiveRecords {
   }
 
   /**
-   * Removes the live records that this record replaces, without adding the record itself. On other nodes, the record
-   * may have been live for a while, and has removed the same records there.
+   * Handles an incoming record that is not kept. The live records that it replaces are still removed, because other
+   * nodes may have removed them already.
    *
-   * @returns Always `covered`, which is the outcome of a merge for a record that has itself been replaced.
+   * @returns Always `covered`, the merge outcome that means "superseded by other records".
    */
   removeRecordsReplacedBy(record: SignedRecord): 'covered' {
     for (const liveRecord of this.#store.getLiveRecordsOrStubs(record.key)) {
+      // `isCovered(a, b)` means that `b` replaces `a`.
       if (isCovered(liveRecord, record)) this.remove(liveRecord);
     }
     return 'covered';
   }
 
-  /** Moves a live tombstone to the collected tombstones, which may then have to forget older tombstones. */
+  /**
+   * Moves a live tombstone to the collected tombstones. If there are then too many for its key or in total, some are
+   * forgotten.
+   */
   markCollected(tombstone: SignedRecord): void {
     always(tombstone.value === null, 'only tombstones are collected');
     this.remove(tombstone);
@@ -294,8 +303,8 @@ export class LiveRecords {
   }
 
   /**
-   * Removes the lowest-ranking records of a reserved key that has too many. A merge applies this limit through
-   * `findSurplusRecords`, so this method is needed only after a record was added without a merge.
+   * Limits a reserved key to its `MAX_SIBLINGS` highest-ranking records. Call this after adding a record directly,
+   * because only the replica's merge enforces the limit by itself.
    */
   #limitSiblingsOfReservedKey(key: string): void {
     if (!isReserved(key)) return;
@@ -321,22 +330,25 @@ export class LiveRecords {
 
   /** Collects the tombstones that the limits allow, and returns how many were collected. */
   collectTombstones(limits: CollectionLimits): number {
-    const collectKey = (id: RecordId): number => this.#collectTombstonesOfKey(id, limits.stableSerial);
-    return this.#tombstones.collect(limits, this.#lastSerial, collectKey);
+    const collectTombstonesOfKey = (id: RecordId): number =>
+      this.#collectTombstonesOfKey(id, limits.stableSerial);
+    return this.#tombstones.collect(limits, this.#lastSerial, collectTombstonesOfKey);
   }
 
   /**
-   * Collects what can be collected from the key of the given tombstone, and returns the number of tombstones collected.
+   * Collects the eligible tombstones that have the same key as the given tombstone, and returns their number.
    *
-   * @param stableSerial Every member has the records up to this serial number, which are called stable.
+   * @param stableSerial Every member has the records up to this serial number. Those records are called stable.
    */
   #collectTombstonesOfKey(tombstoneId: RecordId, stableSerial: number): number {
     const tombstone = this.#store.findRecord(tombstoneId);
     const liveRecords = tombstone === null ? [] : this.#store.getLiveRecordsOrStubs(tombstone.key);
     const isStable = ({ id }: SignedRecord): boolean =>
       (this.#store.findSerial(id) ?? Infinity) <= stableSerial;
-    // Normally a key's tombstones are collected only all together. The exception is the tombstone of an expired value,
-    // which may be collected alone. But it must stay if it hides a sibling's value, which would otherwise reappear.
+
+    // Normally, tombstones are collected only if their key has nothing but stable tombstones. The tombstone of an
+    // expired value may also be collected alone, unless it wins a conflict against a live value. That value would
+    // become visible again.
     const canCollectAlone = (record: SignedRecord): boolean =>
       isExpiryTombstone(record) && !hidesValue(record, liveRecords);
 
@@ -353,27 +365,28 @@ export class LiveRecords {
 
     for (const record of tombstonesToCollect) this.markCollected(record);
 
-    // A tombstone that conflicts with a value is put on hold. It is not examined again until its key changes.
+    // A tombstone that conflicts with a value is put on hold until its key changes. The tombstone is still live and has
+    // a serial number, so `?? 0` only satisfies the type checker.
     const isBlockedByValue = tombstone !== null && !canCollectAlone(tombstone) && hasLiveValue;
     if (isBlockedByValue) this.#tombstones.hold(this.#store.findSerial(tombstoneId) ?? 0);
     return tombstonesToCollect.length;
   }
 
-  /** Must be called after all records that were added with `addDraft` have been signed. */
+  /** Must be called after all records that were added with `addDraft` have been sealed, which means signed. */
   onDraftsSealed(): void {
     this.#store.onDraftsSealed();
   }
 
   /**
-   * Loads the records from the store. This must be the first operation. The task yields after each batch of records, so
-   * that other work can run.
+   * Loads the records from disk. This must be the first operation. The task yields after each batch of records, so that
+   * other work can run.
    *
    * For speed, the first pass loads every record as if it were the only record of its key. The second pass then merges
    * the records that turn out to share a key with another record.
    *
    * @param onRecordLoaded Is called for each record. The reader is valid only during the call.
-   * @param mergeSibling Is called for each record after the first of its key. It returns the live records that this
-   *   record replaces, or null if the record is itself replaced.
+   * @param mergeSibling Is called in the second pass. It returns the live records that the given record replaces, or
+   *   null if the given record is itself replaced.
    */
   *load(
     records: Iterable<LoadedRecord>,
@@ -400,7 +413,7 @@ export class LiveRecords {
     for (const sibling of siblings) {
       const replacedRecords = mergeSibling(sibling.record);
       this.#reloadAsSibling(sibling, replacedRecords);
-      // Everything that was loaded is already on disk, so no reader needs the key's previous records.
+      // A merge saves the key's previous records for readers. While loading, nobody needs them.
       this.#changes.discardPreviousStates();
 
       processedCount += 1;
@@ -529,7 +542,8 @@ export class LiveRecords {
     // A reserved key never expires, because only its owner could write the tombstone.
     if (isReserved(key)) return;
 
-    // A record expires only after its own timestamp, so that the timestamp of its tombstone is never in the future.
+    // The tombstone's timestamp must be later than the record's, but not in the future. So the expiry waits until the
+    // record's timestamp has passed.
     const dueAtMs = Math.max(expiresAt, record.stamp.wallMs + 1);
     const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;
     deadlines.add({ id, expiresAtMs: dueAtMs });

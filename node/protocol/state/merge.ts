@@ -45,7 +45,7 @@ export interface KeyMergeResult {
  * @param liveRecords The live records of the incoming record's key, in any order.
  */
 export function mergeKey(liveRecords: readonly SignedRecord[], incoming: SignedRecord): KeyMergeResult {
-  // In this case the empty argument doubles as the list of removed records, which saves an allocation.
+  // `liveRecords` is empty here, so reusing it for `removed` saves an allocation.
   if (liveRecords.length === 0) return { outcome: 'fresh', live: [incoming], removed: liveRecords };
 
   const isAlreadyLive = liveRecords.some((record) => record.id === incoming.id);
@@ -96,7 +96,8 @@ export function claimsToReplace(successor: SignedRecord, record: SignedRecord): 
 export function replacesRecordAndContext(successor: SignedRecord, record: SignedRecord): boolean {
   if (!isCovered(record, successor)) return false;
   if (isCoveredByWildcard(record, successor)) return true;
-  // Each range of a context holds one author's sequence numbers above `after`, up to and including `sequence`.
+  // A context consists of ranges. A range covers one author's sequence numbers from `after` (exclusive) to `sequence`
+  // (inclusive). The last argument is the start of the range to look for.
   return record.context.every((range) => isRangeInContext(successor.context, range, range.after ?? 0));
 }
 
@@ -126,7 +127,7 @@ export function isBlindReplacement(successor: SignedRecord, record: SignedRecord
 }
 
 function isDotInContext({ dot }: SignedRecord, successor: SignedRecord): boolean {
-  // The range that begins after `sequence - 1` contains only this dot.
+  // The last argument is the exclusive start of a range that ends at the dot, so the range contains only this dot.
   return isRangeInContext(successor.context, dot, dot.sequence - 1);
 }
 

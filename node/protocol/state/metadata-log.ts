@@ -1,14 +1,16 @@
 /**
  * Decides how much of the replica's metadata (metadata.ts) each flush to disk must write.
  *
- * The full metadata takes 86 bytes for each member, and about 3 bytes for each gap in the version vector, which is the
- * set of all writes that this node has seen. When the metadata is large, most flushes only append an addendum. An
- * addendum contains the hash of this node's last commit, and the newly seen writes. The full metadata is written again
- * once the addenda have grown to its size. On average, a flush therefore writes twice the size of its addendum,
- * regardless of the number of members and gaps.
+ * The metadata contains the list of members and the version vector, which is the set of all writes that this node has
+ * seen. It takes 86 bytes for each member, and about 3 bytes for each gap in the version vector.
  *
- * An addendum contains nothing about the members, so a change of the members requires the full metadata. To keep that
- * rare, contact/members.ts updates the stored time since each member was last seen only once a minute.
+ * When the metadata is large, most flushes only append an addendum. An addendum contains the newly seen writes, and the
+ * hash of this node's last commit (a group of writes that it has signed). Once the addenda together are as large as the
+ * full metadata, the full metadata is written again. These rewrites only double the number of bytes written, however
+ * large the metadata is.
+ *
+ * An addendum contains nothing about the members, so any change to a member requires the full metadata. To keep that
+ * rare, contact/members.ts updates the members' last-seen times only once a minute.
  */
 import { MAX_SMALL_METADATA_BYTES, MAX_SMALL_METADATA_MEMBERS } from './options.ts';
 import { encodeAddendum, encodeMetadata, type CurrentMetadata } from './metadata.ts';
@@ -60,7 +62,8 @@ export class MetadataLog {
       return { metadata: fullMetadata };
     }
 
-    // Version 1.0 of the node expects the addenda to begin with a number, so an empty addendum supplies that number.
+    // For compatibility with version 1.0 of the node, an update number must follow the full metadata. An empty addendum
+    // supplies that number.
     const emptyAddendum = encodeAddendum(this.#updateCount, current.lastCommitHash, new VersionVector());
     const metadata = Buffer.concat([fullMetadata, emptyAddendum]);
     this.#fullMetadataBytes = metadata.length;
@@ -70,7 +73,7 @@ export class MetadataLog {
 
   /** Encodes the change since the previous flush. Returns null if a field has changed that addenda do not contain. */
   #tryEncodeAddendum(current: CurrentMetadata, previous: CurrentMetadata): Uint8Array | null {
-    // These two fields change with the list of members, and when the record of a delete is garbage-collected.
+    // The first field changes with the members. The second changes when the node forgets the record of an old delete.
     if (current.membersRevision !== previous.membersRevision) return null;
     if (current.newestForgottenWallMs !== previous.newestForgottenWallMs) return null;
 

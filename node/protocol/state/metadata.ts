@@ -34,6 +34,7 @@ const MAX_U48 = 2 ** 48 - 1;
 /** This type has the same fields as `KnownMember` in contact/members.ts, which this folder is not allowed to import. */
 interface StoredMember {
   readonly id: NodeId;
+  /** How long the member has been silent. Only the time in which this node was running counts. */
   readonly silentMs: number;
   readonly lastSeenAtMs: number;
 }
@@ -51,8 +52,8 @@ export interface ReplicaMetadata {
 /** The metadata of a running node, with the fields that are needed to detect changes. */
 export interface CurrentMetadata extends ReplicaMetadata {
   /**
-   * The dots (pairs of author and sequence number) in `vector` that must be stored, because they might not be recovered
-   * from the records at startup.
+   * The part of `vector` that must be stored, because it might not be recovered from the records at startup. A dot
+   * identifies one write by its author and sequence number.
    */
   readonly requiredDots: VersionVector;
   /** A counter that increases whenever `members` must be stored again. */

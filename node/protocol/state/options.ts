@@ -14,8 +14,8 @@
 // ── replica.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A record is refused if its timestamp is further ahead of this node's clock than this. The value is an estimate of an
- * error that no clock with NTP reaches (DESIGN section 3). A higher value lets a node with a wrong clock win all
+ * A record is refused if its timestamp is more than this far ahead of this node's clock. The value is an estimate: no
+ * clock that uses NTP should be this wrong (DESIGN section 3). A higher value lets a node with a wrong clock win all
  * conflicts on a key for longer.
  */
 export const MAX_TIMESTAMP_LEAD_MS = 60_000;
@@ -29,9 +29,9 @@ export const MAX_TIMESTAMP_LEAD_MS = 60_000;
  */
 export const MAX_COLLECTED_TOMBSTONES = 65_536;
 /**
- * No quota covers the collected tombstones, so their size needs its own limit. If their average size in memory exceeds
- * this value, fewer of them are kept. They thus take at most 48 MiB in total. An honest tombstone with the longest
- * possible key takes 750 bytes, but a malicious member's tombstone may take 11,000.
+ * The limit on the average size of the collected tombstones in memory. If they are larger, fewer of them are kept, so
+ * that they take at most 48 MiB in total. An honest tombstone with the longest possible key takes 750 bytes, but a
+ * malicious member's tombstone may take 11,000.
  */
 export const MAX_MEAN_TOMBSTONE_BYTES = 768;
 /**
@@ -47,28 +47,27 @@ export const MAX_COLLECTED_PER_KEY = 256;
 export const MAX_DEAD_RANGES = 8_192;
 /**
  * When `MAX_COLLECTED_TOMBSTONES` or `MAX_DEAD_RANGES` is exceeded, this fraction of the limit is forgotten in one
- * batch. A flush to disk normally writes only the changes of the node's metadata. After anything has been forgotten, it
- * must write the full metadata. A higher value makes such flushes rarer, but forgets entries earlier.
+ * batch. Forgetting is costly, because the next flush to disk must then write all of the node's metadata instead of
+ * only the changes. A higher value makes such flushes rarer, but forgets entries earlier.
  */
 export const FORGET_FRACTION = 1 / 8;
 /**
- * How many tombstones of such a batch are forgotten each time a tombstone is collected. Forgetting a whole batch at
- * once took 160 ms. A lower value makes more flushes write the full metadata (metadata-log.ts).
+ * A batch of tombstones is forgotten gradually: this many each time another tombstone is collected. Forgetting a whole
+ * batch at once took 160 ms. A lower value makes more flushes write the full metadata (metadata-log.ts).
  */
 export const TOMBSTONES_FORGOTTEN_PER_CALL = 4;
 
 // ── author.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The most ranges of this node's own sequence numbers in the context of a write. There is one range for each run of the
- * node's process in which it wrote the key. Each range takes 48 bytes in every later record of the key.
+ * The most ranges of this node's own sequence numbers in the context of a write. Each restart of the node can add one
+ * range, which takes 48 bytes in every later record of the key.
  *
- * Beyond the limit, the oldest ranges are joined. The joined range also includes the sequence numbers between them.
- * That is a risk if this node once wrote the key with such a number and has lost that write: the new write then
- * replaces a write that the node has not seen.
+ * Beyond the limit, the oldest ranges are joined. For example, 1-5 and 20-25 become 1-25. That has a risk: if this node
+ * has lost its write number 10 of the same key, the new write replaces that write without having seen it.
  *
- * The limit `confirmed` applies once the node has received all records of every member. A lost write could then exist
- * only in a backup, so the limit can be lower. Both values are estimates.
+ * The lower limit `confirmed` applies once the node has received all records of every member, because a lost write
+ * could then exist only in a backup. Until then, `unconfirmed` applies. Both values are estimates.
  */
 export const MAX_OWN_RANGES = { confirmed: 3, unconfirmed: 32 } as const;
 
@@ -142,13 +141,13 @@ export const MAX_RECENT_AUTHORS = 64;
  */
 export const MAX_SMALL_METADATA_MEMBERS = 16;
 /**
- * Metadata above this size is not written in full by every flush, even in a small cluster. That happens if the version
- * vector has many gaps. Without gaps, the metadata of 16 members takes about 1,400 bytes.
+ * Even in a small cluster, a flush may write only the changes once the metadata exceeds this size. Only a version
+ * vector with many gaps makes it that large: without gaps, the metadata of 16 members takes about 1,400 bytes.
  */
 export const MAX_SMALL_METADATA_BYTES = 2_048;
 /**
- * From this number of authors on, only a part of the version vector is stored. Clusters of honest nodes have fewer
- * authors, and store the whole vector.
+ * If the version vector has at least this many authors, only a part of it is stored. Clusters of honest nodes have
+ * fewer authors, and store the whole vector.
  */
 export const MIN_AUTHORS_FOR_PRUNING = 256;
 

@@ -45,11 +45,10 @@ export class OwnSequence {
   readonly #maxClaimLeadMs: number;
   #lastSequence = 0;
   /**
-   * The number that the sequence had when the node started. It rises only when this node receives a record with its own
-   * signature and a greater number. A peer's claim is measured against it.
+   * The greatest sequence number that is trusted without relying on a peer's claim. It is set at the start, and rises
+   * when a peer returns a forgotten record with this node's signature. A claim may exceed it only slightly.
    *
-   * This node's new writes do not raise it. Otherwise a malicious member could use false claims to push the sequence
-   * further ahead of the clock after each write.
+   * New writes do not raise it. Otherwise a malicious member could push the sequence further ahead after each write.
    */
   #provenSequence = 0;
 
@@ -78,9 +77,8 @@ export class OwnSequence {
   }
 
   /**
-   * Raises the sequence number if the record reveals a later write of this node. The record may itself be that write,
-   * which its `dot` (its author and sequence number) shows. Or its `context`, which lists the writes that it replaces,
-   * may claim that the write exists.
+   * Raises the sequence number if the record reveals a write that this node has forgotten. The record's `dot` (author
+   * and sequence number) proves a write. Its `context` lists the writes that it replaces, which is only a claim.
    *
    * @param wallMs This node's wall clock.
    */
@@ -91,7 +89,7 @@ export class OwnSequence {
     }
   }
 
-  /** Raises the sequence number if a verified record's dot (author and sequence) is a later write of this node. */
+  /** Raises the sequence number if the dot of a verified record identifies a write that this node has forgotten. */
   observeDot({ author, sequence }: Dot): void {
     if (author !== this.#self || sequence <= this.#lastSequence) return;
     this.#lastSequence = sequence;
@@ -115,6 +113,7 @@ export class OwnSequence {
     const maxCredibleSequence = Math.max(clockLimit, proofLimit);
     if (claimedSequence <= this.#lastSequence || claimedSequence > maxCredibleSequence) return false;
 
+    // This marks a rare case for the tests' coverage report.
     sometimes(true, 'a member knows of writes that their author has forgotten');
     this.#lastSequence = claimedSequence;
     return true;

@@ -15,8 +15,8 @@ export interface RecordChanges {
   /** The serial numbers of the records to remove from the store. */
   readonly remove: readonly number[];
   /**
-   * The previous records of the changed keys, which readers must see until the changes are on disk. There is one entry
-   * for each change, oldest first. This is a list and not a map, because readers seldom have to search it.
+   * The previous records of the changed keys. Readers see these records until the changes are on disk. The list has one
+   * entry for each change, oldest first.
    */
   readonly before: readonly PreviousKeyState[];
 }
@@ -59,16 +59,16 @@ export class PendingChanges {
       before: this.#previousStates,
     };
 
-    // The collections are replaced instead of being cleared, to save memory. V8 links each discarded hash table of a
-    // map to the table that replaces it. Once the garbage collector treats one of these tables as long-lived, that
-    // table keeps all later tables alive.
+    // Create new collections, because `clear()` can leak memory in V8. It replaces the collection's internal hash
+    // table, and links the old table to the new one. Repeated calls thus build a chain of tables, and one old table
+    // that has not been collected keeps the rest of the chain alive.
     this.#putsBySerial = new Map();
     if (this.#removedSerials.size > 0) this.#removedSerials = new Set();
     this.#previousStates = [];
     return changes;
   }
 
-  /** Discards the saved previous records. Call this if the changes that they precede are already on disk. */
+  /** Discards what `savePreviousState` has saved. Call this when the new records are already on disk. */
   discardPreviousStates(): void {
     this.#previousStates = [];
   }

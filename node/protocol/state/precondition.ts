@@ -26,6 +26,7 @@ export function findWriteMismatch(
   precondition: Precondition | null,
   getLiveRecords: (key: string) => readonly SignedRecord[],
 ): WriteMismatch | null {
+  // A delete needs a key that has a value. If a write lists a key several times, only the last entry counts.
   for (const entry of keepLastEntryPerKey(entries)) {
     const isDelete = entry.value === null;
     if (!isDelete) continue;

@@ -1,6 +1,6 @@
 /**
  * Limits how many bytes the records may take, so that neither a client nor a member can exhaust a node's space.
- * quotas.ts applies one such quota to the memory, and another to the store on disk. A quota covers all records,
+ * A node has one such quota for its memory, and another for its store on disk. A quota covers all records,
  * regardless of their authors. It does not apply to the records that are loaded from the store at startup.
  *
  * Some kinds of record may exceed the limit by an *allowance*, which is a fraction of the limit (options.ts). These are
@@ -63,9 +63,8 @@ export class Quota {
   /**
    * Returns whether a record from another member fits.
    *
-   * The space that tombstones take is added to the record's allowance, up to `TOMBSTONE_ALLOWANCE`. Without this,
-   * tombstones could keep a node full forever: a full node refuses records, and a node that refuses records does not
-   * garbage-collect its tombstones.
+   * The record may also use the space that tombstones take, up to `TOMBSTONE_ALLOWANCE`. Otherwise a node could stay
+   * full forever, because it does not garbage-collect tombstones while it refuses records.
    *
    * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */

@@ -17,10 +17,7 @@ import type { QuotaUsage } from './write.ts';
 export interface DiskQuota {
   /** Sets space aside for a member's record that is not a delete. Returns false if the record does not fit. */
   tryReserve(record: SignedRecord): boolean;
-  /**
-   * Returns whether enough space is free to request records again that were refused for lack of space. The core makes
-   * those requests if the result is true.
-   */
+  /** Returns whether there is enough free space to fetch the records that were refused earlier for lack of space. */
   hasHeadroom(): boolean;
 }
 
@@ -43,7 +40,7 @@ export class Quotas {
   readonly #storeQuota: Quota;
   readonly #diskQuota: DiskQuota | null;
   readonly #records: LiveRecords['records'];
-  /** The expiry times of the records that expire. */
+  /** The expiry times of records, kept separately for this node's `own` records and for those of `others`. */
   readonly #deadlines: LiveRecords['deadlines'];
 
   constructor(liveRecords: LiveRecords, options: QuotaOptions) {
@@ -60,7 +57,7 @@ export class Quotas {
     // The cluster keeps its own data under reserved keys. Each quota grants those keys some extra space.
     const getReservedBytes = (): number => records.reservedKeyBytes;
     this.#memoryQuota = new Quota(maxMemoryBytes, estimateMemoryBytes, getReservedBytes);
-    // In the store, a record counts with its unsealed length, which excludes its signature and proof.
+    // In the store, a record is counted without its seal, which is the proof that its author signed it.
     this.#storeQuota = new Quota(maxStoreBytes, getUnsealedLength, getReservedBytes);
   }
 
@@ -104,7 +101,7 @@ export class Quotas {
     return this.#diskQuota.tryReserve(record);
   }
 
-  /** Returns whether enough space is free to request the records again that were refused for lack of space. */
+  /** Returns whether there is enough free space to fetch the records that were refused earlier for lack of space. */
   hasHeadroom(): boolean {
     const { tombstoneUsage } = this.#records;
     if (!this.#memoryQuota.hasHeadroom(this.memory.bytes, tombstoneUsage.memoryBytes)) return false;

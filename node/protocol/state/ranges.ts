@@ -1,6 +1,6 @@
 /**
- * Represents a set of integers as a list of ranges, and implements the operations on such sets that the version vector
- * needs for sequence numbers (version-vector.ts, sequences.ts).
+ * Represents a set of integers as a list of ranges, and implements operations on such sets. The version vector uses
+ * them to store which sequence numbers a node has received (version-vector.ts, sequences.ts).
  */
 import { always, sometimes } from '../assertions.ts';
 
@@ -8,8 +8,7 @@ import { always, sometimes } from '../assertions.ts';
  * A flat list of inclusive bounds: `[from, to, from, to, …]`. Each range therefore begins at an even index. The ranges
  * are sorted, and there is a gap between any two of them. For example, `[1, 3, 7, 7]` is the set {1, 2, 3, 7}.
  *
- * Expressions such as `ranges[index] ?? 0` in this folder mostly just satisfy the type checker, which assumes that any
- * index may be out of bounds.
+ * The `?? 0` in expressions such as `ranges[index] ?? 0` only satisfies the type checker.
  */
 export type Ranges = number[];
 
@@ -23,6 +22,7 @@ export const NO_RANGES: Ranges = [];
  * @returns The change in the number of ranges, which is negative if gaps were closed.
  */
 export function insertRange(ranges: Ranges, from: number, to: number): number {
+  // `always` asserts a condition.
   always(from <= to && ranges.length > 0, 'no range and no list of ranges is empty');
 
   // In the usual case, the new numbers directly follow the last range.
@@ -44,7 +44,7 @@ export function insertRange(ranges: Ranges, from: number, to: number): number {
   }
   ranges.splice(startIndex, endIndex - startIndex, mergedFrom, mergedTo);
 
-  // The missing neighbour of the first or the last range counts as infinitely far away.
+  // Check that the merged range touches neither neighbour. A missing neighbour counts as infinitely far away.
   const hasGapBefore = (ranges[startIndex - 1] ?? -Infinity) < mergedFrom - 1;
   const hasGapAfter = mergedTo + 1 < (ranges[startIndex + 2] ?? Infinity);
   always(hasGapBefore && hasGapAfter, 'ranges are sorted, with a hole between any two');
@@ -67,7 +67,7 @@ export function selectLongestRanges(ranges: Ranges, maxCount: number): Ranges {
 
   // Every range that is longer than the cutoff is selected, but only some of the ranges that are exactly as long.
   const cutoffSpan = longestSpans[0] ?? Infinity;
-  // The spans that equal the cutoff come first in `longestSpans`, so this counts them.
+  // Count how many ranges of exactly that length to select. They are at the start of `longestSpans`.
   let remainingTies = longestSpans.lastIndexOf(cutoffSpan) + 1;
 
   const selectedRanges: Ranges = [];
@@ -82,8 +82,8 @@ export function selectLongestRanges(ranges: Ranges, maxCount: number): Ranges {
 
 /** Returns whether the set contains all numbers from `from` to `to`. */
 export function containsRange(ranges: Ranges, from: number, to: number): boolean {
-  // Only the first range that ends at `to` or later can contain all of the numbers. The search also accepts a range
-  // that ends one before its argument, so the argument is `to + 1`.
+  // Only one range can contain all of the numbers: the first range that ends at `to` or later. That is the first range
+  // that could contain or adjoin `to + 1`.
   const index = findFirstTouchingIndex(ranges, to + 1);
   return index < ranges.length && (ranges[index] ?? 0) <= from;
 }
@@ -93,7 +93,7 @@ export function containsRange(ranges: Ranges, from: number, to: number): boolean
  * value. Returns the index of that range's lower bound, or the length of the list if there is no such range.
  */
 export function findFirstTouchingIndex(ranges: Ranges, value: number): number {
-  // This is a binary search over the numbers of the ranges, not over the indexes of their bounds.
+  // A binary search. `low`, `middle` and `high` count whole ranges, so range `n` has its bounds at `2n` and `2n + 1`.
   let low = 0;
   let high = ranges.length / 2;
   while (low < high) {

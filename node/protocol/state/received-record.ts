@@ -1,10 +1,10 @@
 /**
- * Decodes a record from a member's message directly into its stored form (stored-form.ts). That form has three parts:
- * the hash of the record's key (its path), the record's id, which is a hash too, and the record's canonical encoding
- * (record.ts).
+ * Decodes a record from a member's message directly into the form in which it is stored. This avoids copying and
+ * hashing the record a second time.
  *
- * Both hashes are therefore computed only once, and the record is not copied again before it is stored. The decoder for
- * lists of records (../record-list.ts) calls this file.
+ * The stored form (stored-form.ts) has three parts: the hash of the record's key (its path), the record's id, which is
+ * a hash too, and the record's canonical encoding (record.ts). That encoding consists of a body with the record's
+ * fields, and a seal with its signature.
  */
 import { CodecError, type ByteReader } from '../codec.ts';
 import { DIGEST_BYTES, STORED_ID_OFFSET, STORED_PATH_OFFSET, STORED_RECORD_OFFSET } from './stored-form.ts';
@@ -37,7 +37,7 @@ export interface ReceivedRecordHeader {
   /** The author's id and the record's sequence number. */
   readonly dot: Dot;
   readonly flags: number;
-  /** The space to leave for the seal (the signature and its proof), which the caller writes later. */
+  /** The space to leave for the seal, which the caller writes later. */
   readonly sealBytes: number;
   /** The statement that the author must have signed. The caller may fill in the statement's bytes later. */
   readonly signedStatement: SignedStatement;
@@ -63,12 +63,12 @@ export function readReceivedRecord(
   if (length > reader.remainingBytes)
     throw new CodecError(`${length} bytes wanted, ${reader.remainingBytes} left`);
 
-  // The bytes are first copied into the stored form, without advancing the reader.
   const { dot, flags, sealBytes, signedStatement } = header;
-  // The body is the canonical encoding without the seal. The message holds only the part from the timestamp onwards.
+  // The message holds the body only from the timestamp onwards. The earlier fields come from `header`.
   const bodyBytes = RECORD_TIMESTAMP_OFFSET + length;
   const storedForm = allocateBuffer(STORED_RECORD_OFFSET + bodyBytes + sealBytes);
   writeHeader(header, storedForm);
+  // `peekInto` copies the bytes into the stored form, without advancing the reader.
   reader.peekInto(length, storedForm, STORED_RECORD_OFFSET + RECORD_TIMESTAMP_OFFSET);
 
   // The same bytes are then parsed and validated.

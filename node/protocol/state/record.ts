@@ -79,13 +79,13 @@ export interface SignedRecord extends LatticeRecord {
   /** The canonical encoding, which is the body followed by the seal. */
   readonly bytes: Uint8Array;
   /**
-   * The cached result of `getSignedStatement`. Records that arrived together in a message have it, so that the
-   * statement of their commit is computed only once.
+   * The cached result of `getSignedStatement`. It is set for records that arrived in a message, so that the records of
+   * one commit can share it.
    */
   readonly signedStatement?: SignedStatement;
   /**
-   * The record as the store keeps it, which is the cached result of `toStoredForm` (stored-form.ts). Records that
-   * arrived in a message have it. `bytes` is then a view of the end of this buffer.
+   * The cached result of `toStoredForm` (stored-form.ts), which is the record as the store keeps it. It is set for
+   * records that arrived in a message. `bytes` then shares its memory with the end of this buffer.
    */
   readonly storedForm?: Buffer;
 }
@@ -443,7 +443,7 @@ function validateJson(text: string): void {
 export function computeRecordId(bytes: Uint8Array, bodyBytes: number): RecordId {
   const hashInput = getHashInputBuffer(ID_DOMAIN.length + bodyBytes);
 
-  // Both branches copy the body, and avoid creating a temporary view where they can.
+  // Only a Buffer can copy a part of itself directly. A plain Uint8Array needs a temporary view, which is slower.
   if (Buffer.isBuffer(bytes)) {
     bytes.copy(hashInput, ID_DOMAIN.length, 0, bodyBytes);
   } else {
@@ -467,6 +467,7 @@ export function writeRecordId(
 }
 
 const REUSED_BUFFER_BYTES = 2_048;
+/** Begins with `ID_DOMAIN`. `Buffer.concat` fills the rest of the given length with zeros. */
 const reusedBuffer = Buffer.concat([ID_DOMAIN], REUSED_BUFFER_BYTES);
 /** The views of the beginning of `reusedBuffer` that have been needed so far, indexed by their length. */
 const reusedViewsByLength: Buffer[] = [];

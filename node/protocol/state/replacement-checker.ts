@@ -51,14 +51,14 @@ export class ReplacementChecker {
     const wasSeenBefore = !hasDuplicateDot && this.#seenDots.has(record.dot);
     if (!wasSeenBefore && collectedTombstones.count === 0) return false;
 
-    // If the record was seen before, its successor needs no greater timestamp, because the record may date from a time
-    // when the clocks were wrong. (A stub is a large record whose body has not been loaded.)
+    // For a record that was seen before, the weaker condition is enough, because its timestamp may come from a wrong
+    // clock. `getLiveRecordsOrStubs` returns the live records without loading large values.
     if (wasSeenBefore && isSuperseded(record, records.getLiveRecordsOrStubs(record.key))) return true;
 
     const tombstone = this.#findCollectedProof(record, wasSeenBefore);
     if (tombstone === undefined) {
-      // There is no proof now, but a tombstone that this node has since forgotten may have been the proof. That is
-      // assumed for a record that was seen before and is old enough, unless the record is needed to hide a value.
+      // There is no proof now, but this node may have forgotten the tombstone that was the proof. A record that was
+      // seen before and is old enough therefore counts as replaced, unless it is a tombstone that hides a live value.
       return wasSeenBefore && this.#predatesForgottenTombstone(record) && !this.#hidesLiveValue(record);
     }
 

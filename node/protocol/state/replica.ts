@@ -78,7 +78,7 @@ import type { SharedRecordLookup } from './memory/packed-records.ts';
 import type { LogEntry } from './log/log-page.ts';
 import type { RecordChanges } from './pending-changes.ts';
 
-/** A successful write returns its new records, and in `written` the result of each entry, for the client. */
+/** A successful write returns its new records. `written` has one result for each entry, to report to the client. */
 export type WriteResult =
   | {
       readonly ok: true;
@@ -114,8 +114,8 @@ export interface ReplicaChanges extends RecordChanges {
 export interface ReplicaDependencies {
   readonly self: NodeId;
   /**
-   * Returns true once it is certain that no member holds a write of this node that this node has lost. The default
-   * always returns false.
+   * Returns true once this node is certain to have every one of its own writes that any member has. The default always
+   * returns false.
    */
   readonly hasAllOwnWrites?: () => boolean;
   /** Creates an Ed25519 signature with the key of `self`. */
@@ -154,7 +154,8 @@ interface MergeDecision {
 }
 
 /**
- * The text that this node signs to derive a secret. The secret keeps others from predicting its hash tables' hashes.
+ * This node signs this text, and uses the signature as the secret of its hash tables. The secret keeps others from
+ * causing hash collisions.
  */
 const HASH_SECRET_INPUT = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
 
@@ -174,7 +175,10 @@ export class Replica {
   readonly quotas: Quotas;
   readonly #sequence: OwnSequence;
   readonly #live: LiveRecords;
-  /** Returns the live records of a key without reading from disk, so large records may be stubs without a value. */
+  /**
+   * Returns the live records of a key without reading from disk. A large record may therefore be returned as a *stub*,
+   * which lacks the value.
+   */
   readonly #getLiveStubs = (key: string): readonly SignedRecord[] =>
     this.#live.records.getLiveRecordsOrStubs(key);
   readonly #vector = new VersionVector();
@@ -242,7 +246,8 @@ export class Replica {
       this.#sequence.observeDot(record.dot);
       this.#vector.add(record.dot);
     };
-    // Returns the records that this record replaces, or null if the record does not become live.
+    // Handles a stored record whose key has other records. Returns the records that it replaces, or null if it does not
+    // become live.
     const mergeSibling = (record: SignedRecord): readonly SignedRecord[] | null => {
       const { outcome, removed } = this.#prepareMerge(record, null);
       return outcome === 'fresh' ? removed : null;
@@ -311,6 +316,7 @@ export class Replica {
     }
 
     const exceededQuota = this.quotas.findExceededQuota(records, this.#getLiveStubs);
+
     // `sometimes` marks a rare case for the coverage report of the tests, and has no effect on the node.
     sometimes(exceededQuota !== null, 'a write exceeds a quota');
     if (exceededQuota !== null) return { ok: false, reason: 'full', ...exceededQuota };
@@ -362,8 +368,8 @@ export class Replica {
     // mutation point: refuse-siblings
     if (isExcessSibling(liveRecords, record)) return 'crowded';
 
-    // A node keeps only a limited number of records per dot and per reserved key. The surplus is the records beyond
-    // those limits, and may include the new record.
+    // A node keeps only a limited number of records per dot, and per reserved key (a key of the cluster itself). The
+    // surplus is the records beyond those limits, and may include the new record.
     // mutation point: surplus-of-dot
     const surplus = findSurplusRecords(record, recordsWithSameDot, liveRecords);
     sometimes(recordsWithSameDot.length > 0, 'two records have the same dot');
@@ -411,7 +417,7 @@ export class Replica {
     // mutation point: settle-crowd
     if (winner === undefined || liveRecords.length <= MAX_SIBLINGS || !isBodyAvailable(winner)) return null;
 
-    // The tombstone of an expired value is recognised by its timestamp, so its copy needs the same special form.
+    // The tombstone of an expired value is marked by a special timestamp, so its copy needs such a timestamp too.
     const timestamp = isExpiryTombstone(winner)
       ? computeExpiryTimestamp(winner.stamp)
       : computeTimestampAfter(this.#clock, liveRecords, wallMs, this.#options.maxTimestampLeadMs);
@@ -593,7 +599,10 @@ export class Replica {
     return computeKeyVersion(this.getLiveRecords(key));
   }
 
-  /** Returns the live record with this id, or null if there is none. Without `stub`, a lost body also gives null. */
+  /**
+   * Returns the live record with this id, or null if there is none. With the form `whole`, the result is also null if
+   * the record's body was lost on disk.
+   */
   findRecord(id: RecordId, form: RecordForm = 'whole'): SignedRecord | null {
     return form === 'stub'
       ? this.#live.records.findRecordOrStub(id, 'stub')
@@ -711,9 +720,8 @@ export class Replica {
       this.#incidents.checkForDuplicateDot(record, this.getRecordsByDot(record.dot));
     this.#vector.add(record.dot);
 
-    // `mergeKey` keeps a live record whose timestamp is greater than that of the new record. A record that was accepted
-    // while the clocks were wrongly ahead could then never be replaced. Such a record is therefore removed here if the
-    // new record claims to replace it.
+    // `mergeKey` never lets a record replace one with a greater timestamp. A live record with a timestamp far in the
+    // future would therefore be irreplaceable. It is removed here if the new record's context lists it.
     let removed = mergeResult.removed;
     for (const liveRecord of liveRecords) {
       const isFromFuture = wallMs !== null && this.#isTooFarAhead(liveRecord.stamp, wallMs);

@@ -25,8 +25,8 @@ interface SplitRanges {
 }
 
 /**
- * If a set has more recent ranges than this, its copy keeps only half this many as recent ranges, and the rest become
- * old ranges. The value is an estimate.
+ * A copy of a set has at most this many recent ranges. If there are more, the newest 32 stay recent, and the rest
+ * become old. The value is an estimate.
  */
 const MAX_RECENT_RANGES = 64;
 
@@ -78,10 +78,10 @@ export function containsSequences(sequences: SequenceSet, from: number, to: numb
 export function findRangeStart(sequences: SequenceSet, sequence: number): number {
   const ranges = touchesOldRanges(sequences, sequence) ? getOldRanges(sequences) : getRecentRanges(sequences);
 
-  // The search also accepts a range that ends just before its argument. With `sequence + 1`, it therefore finds the
-  // first range that ends at `sequence` or later. If the number is in a gap, that range starts after the number, and
-  // `Math.min` returns the number itself.
+  // This finds the first range that ends at `sequence` or later. The `+ 1` is needed because the search also accepts a
+  // range that ends just before its argument.
   const index = findFirstTouchingIndex(ranges, sequence + 1);
+  // If `sequence` is in a gap, the range starts after it, so `sequence` is the smaller number.
   return Math.min(ranges[index] ?? sequence, sequence);
 }
 

@@ -7,9 +7,10 @@
 import sodium from 'sodium-native';
 import { toNodeId, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
 
+/** The length of a node's private key, which libsodium calls the seed. */
 export const SEED_BYTES = 32;
 export const SIGNATURE_BYTES = 64;
-/** libsodium's secret key is the seed followed by the public key. */
+/** libsodium signs with a "secret key", which is the seed followed by the public key. */
 const SECRET_KEY_BYTES = 64;
 
 /** A node's id and keys. Anybody who holds the seed can act as that node. */

@@ -2,7 +2,7 @@
  * Defines the stored form of a record, which is how the store keeps the record on disk:
  *
  *     32 bytes    the path, which is the hash that places the record's key in the Merkle trie (merkle.ts)
- *     32 bytes    the record's id
+ *     32 bytes    the record's id, which is also a hash
  *     the rest    the record's canonical encoding (record.ts)
  *
  * The two hashes are stored so that a node does not have to compute them for a million records at startup.
@@ -11,8 +11,7 @@
  * special mark (see collected-tombstones.ts). It is then called a collected tombstone.
  *
  * A stored form is not validated when it is read. This node verified the record before storing it, and the store's
- * checksum protects the bytes. At startup, the fields are read in place and few objects are created, because V8 never
- * releases the memory that a million objects have once taken.
+ * checksum protects the bytes.
  */
 import { toNodeId, PUBLIC_KEY_BYTES, type NodeId, type RecordId } from '../ids.ts';
 import type { Timestamp } from './clock.ts';
@@ -31,8 +30,8 @@ import {
 import { isReserved } from './reserved.ts';
 
 /**
- * The value of the flags byte that marks a collected tombstone. It occurs only in the store. Despite its name, that
- * byte holds exactly one value, and is not a set of bits.
+ * The value of a record's flags byte that marks a collected tombstone. It occurs only in the store. The flags byte is
+ * an enumeration, so its values are compared with `===`.
  */
 const COLLECTED_FLAG = 3;
 
@@ -84,7 +83,11 @@ export function isCollectedTombstone(canonicalBytes: Uint8Array): boolean {
   return canonicalBytes[RECORD_FLAGS_OFFSET] === COLLECTED_FLAG;
 }
 
-/** Reads the fields of a stored form in place. The bytes must not change while the reader is in use. */
+/**
+ * Reads the fields of a stored form in place. The bytes must not change while the reader is in use.
+ *
+ * Decoding every record at startup would create millions of objects, and V8 would never release that memory.
+ */
 export class StoredFormReader {
   readonly bytes: Buffer;
   readonly dot: Dot;

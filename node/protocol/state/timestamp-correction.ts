@@ -30,19 +30,18 @@ interface TimestampCorrection {
 }
 
 /**
- * A record's dot consists of its author and its sequence number. At each start, a node continues its sequence numbers
- * from the current time in microseconds (own-sequence.ts). A sequence number therefore reveals roughly when the process
- * started.
+ * Converts a record's sequence number (`dot.sequence`) to a time. At each start, a node sets its sequence counter to
+ * the current time in microseconds. A sequence number therefore reveals roughly when the writing process started.
  */
 const SEQUENCES_PER_MS = 1_000;
 
-/** Makes the functions of clock.ts ignore the wall clock, when it is passed as the current time. */
+/** The functions of clock.ts take the current time as their last argument. Passing 0 makes them ignore it. */
 const IGNORE_WALL_CLOCK = 0;
 
 /**
  * Selects the oldest of this node's records whose timestamps are too far ahead, and computes their new timestamps. The
- * selection ends at `maxRecords` records, or at about `MAX_RESTAMP_BYTES`. A record whose bytes were lost cannot be
- * written again, so it is left out.
+ * selection ends at `maxRecords` records, or at about `MAX_RESTAMP_BYTES`. It leaves out records whose content can no
+ * longer be read.
  *
  * @param wallMs The correct current time, in ms since the epoch.
  */
@@ -68,7 +67,8 @@ export function planTimestampCorrections(
   const earliestTimestamps = computeEarliestTimestamps(selectedRecords, precedingTimestamps, wallMs);
   return selectedRecords.map(({ record }, index) => {
     const earliestTimestamp = earliestTimestamps[index] ?? ZERO_TIMESTAMP;
-    // The record that deletes an expired value is recognised by its timestamp, so it must keep that special form.
+    // An expiry tombstone deletes an expired value. A special form of timestamp identifies it, so the new timestamp
+    // must have that form too.
     const timestamp = isExpiryTombstone(record)
       ? computeExpiryTimestamp(earliestTimestamp)
       : earliestTimestamp;

@@ -54,7 +54,7 @@ export class TombstoneIndex {
     this.#heldSerials.delete(serial);
   }
 
-  /** Makes `collect` skip this tombstone until `release` is called for it. */
+  /** Makes `collect` skip this tombstone until `release` is called for it. See `#heldSerials`. */
   hold(serial: number): void {
     this.#heldSerials.add(serial);
   }
@@ -67,7 +67,8 @@ export class TombstoneIndex {
    * Offers each tombstone within the limits to `tryCollect`, oldest first.
    *
    * @param lastSerial The serial number of the newest record, which shows whether records have been added.
-   * @param tryCollect Collects the tombstones of the given tombstone's key if possible, and returns their number.
+   * @param tryCollect Receives the id of a tombstone. It tries to collect all tombstones that have the same key, and
+   *   returns how many it has collected.
    * @returns The total number of tombstones that were collected.
    */
   collect(limits: CollectionLimits, lastSerial: number, tryCollect: (id: RecordId) => number): number {

@@ -6,8 +6,8 @@
  * For each author, the vector stores the sequence numbers as ranges. There are gaps between the ranges, because an
  * author skips numbers when it restarts, and because a record may be replaced before it is sent.
  *
- * A dot enters a node's vector only when the node merges the signed record. That includes a record that a newer record
- * has already replaced. A member's claim alone adds no dot, because the node would then never fetch the record.
+ * A node adds a dot to its vector only when it receives the signed record, even if that record is already outdated.
+ * Another member's word is not enough, because a node never fetches a record whose dot it has.
  *
  * So if a dot is in the vector but its record is absent, the record has been replaced. Such a record never comes back.
  *
@@ -59,16 +59,15 @@ interface AuthorRange {
  * The first change after cloning copies the map of authors, and the first change to an author copies its ranges.
  *
  * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts). An author's `SequenceSet` is such
- * a list, which is split in two if it is long (sequences.ts). All clones share the old ranges, and copy only the recent
- * ranges.
+ * a list. A long list is split into old ranges and recent ranges (sequences.ts). Clones copy only the recent ranges.
  */
 export class VersionVector {
   #sequencesByAuthor: ReadonlyMap<NodeId, SequenceSet> = EMPTY_MAP;
   /** The same map as `#sequencesByAuthor` if it may be modified. Null while another vector may share that map. */
   #writableMap: Map<NodeId, SequenceSet> | null = null;
   /**
-   * The authors whose ranges no other vector shares, or null if that is true of all authors. This field is valid only
-   * while there is a writable map.
+   * The authors whose ranges may be modified in place, because no clone shares them. Null means all authors. This field
+   * is valid only while there is a writable map.
    */
   #unsharedAuthors: Set<NodeId> | null = null;
   #rangeCount = 0;
@@ -263,8 +262,8 @@ export class VersionVector {
       const ranges = getAllRanges(this.#getSequences(author));
       const isCursorAuthor = cursor?.author === author;
       const minSequence = isCursorAuthor ? cursor.sequence + 1 : 1;
-      // The ranges that end before `minSequence` are skipped. The search also accepts a range that ends directly before
-      // the given number, which is why 1 is added.
+      // Skip the ranges that end before `minSequence`. `findFirstTouchingIndex(ranges, n)` finds the first range that
+      // ends at `n - 1` or later.
       const startIndex = isCursorAuthor ? findFirstTouchingIndex(ranges, minSequence + 1) : 0;
 
       for (let index = startIndex; index < ranges.length; index += 2) {
@@ -332,7 +331,7 @@ export class VersionVector {
    *   Authors that an attacker invents therefore displace no existing author.
    * - If there are too many ranges, each author's longest ranges are kept, so that the fewest dots are left out.
    *
-   * @param isAuthorRequired Returns whether to write an author that is not preferred. With null, all are written.
+   * @param isAuthorRequired Filters the authors other than `preferredAuthors`. Null means no filter.
    * @returns The given writer.
    */
   write(

@@ -18,8 +18,8 @@ export class CatchUpMonitor {
   /** How many records the peer must receive to pass one check. */
   readonly #recordsPerCheck: number;
   /**
-   * How many further checks the progress so far is enough for. Records arrive in bursts, so one large burst may count
-   * for several checks.
+   * The peer's surplus progress, measured in checks. Records arrive in bursts, so one large burst may be enough to pass
+   * several checks.
    */
   #creditedChecks = 0;
 

@@ -3,13 +3,15 @@
  * uses the fetcher when the node has lost its member list, or is new.
  *
  * A certificate is a record that admits or revokes a member. One author, called the authority here, signs all of these
- * certificates. The authority is the operator or, in a cluster without an operator, this node. A `delta` request
- * returns records sorted by dot (a record's author and sequence number), so a request that starts at the authority
- * fetches the certificates first. Nodes of all versions respond to such a request. The fetcher discards the records of
- * other authors.
+ * certificates. The authority is the operator or, in a cluster without an operator, this node.
  *
- * A peer that can only make outgoing connections cannot receive requests. Such a peer pushes its certificates instead.
- * The version vector (the set of dots that the peer has seen) in its requests shows when all of them have arrived.
+ * The fetcher uses ordinary `delta` requests, which nodes of all versions support. A response lists records sorted by
+ * dot (a record's author and sequence number). The fetcher starts at the authority's first dot, so the certificates
+ * arrive first. It discards the records of other authors.
+ *
+ * A peer that can only make outgoing connections cannot receive requests, and pushes its certificates instead. Its
+ * requests contain its version vector, the set of dots that it has seen. That vector shows which certificates to
+ * expect.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
@@ -61,8 +63,8 @@ interface OutboundOnlyPeer {
 }
 
 /**
- * How long an outbound-only peer gets to push its certificates. After this time, the fetcher stops waiting for those
- * that another peer had seen but did not deliver in a completed fetch, because newer certificates have replaced them.
+ * An outbound-only peer may have seen certificates that were later replaced, and that it will therefore never push.
+ * After this time, the fetcher stops waiting for the certificates that other peers have shown to be replaced.
  */
 const PUSH_WAIT_MS = 10_000;
 /** Minimum time between two fetches from one peer. It limits the load while the list stays incomplete. */
@@ -122,8 +124,7 @@ export class CertificateFetcher {
     const fetch = this.#fetches.get(peerId);
     if (fetch?.state !== 'running') return;
 
-    // The fetch counts as failed unless the response passes all of the following checks, and either completes the fetch
-    // or advances it.
+    // Assume a failure. The state changes again below if the response completes or advances the fetch.
     fetch.state = 'failed';
     // `missing` is the type of the response to a `delta` request.
     if (response?.type !== 'missing') return;
@@ -176,7 +177,7 @@ export class CertificateFetcher {
     const admission = certificates.findLast(({ key, dot }) => key === ownKey && !replica.vector.has(dot));
     const refusedCount = mergeRecords(certificates, peerId, lung);
 
-    // The merge may have dropped that certificate. Looking up its 'stub' shows that it is stored, without reading it.
+    // The merge may have dropped that certificate, so check that it is stored. With 'stub', its value is not read.
     const isNewlyAdmitted = admission !== undefined && replica.findRecord(admission.id, 'stub') !== null;
     if (isNewlyAdmitted) {
       this.#admission = { id: admission.id, sender: peerId };

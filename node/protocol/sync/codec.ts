@@ -373,7 +373,7 @@ function readOptionalDot(reader: ByteReader): Dot | null {
   return { author: toNodeId(reader.readBytes(PUBLIC_KEY_BYTES)), sequence: reader.readVarint() };
 }
 
-/** Writes ascending positions as the gaps between them. For example, the positions 0, 1, 5 become 0, 0, 3. */
+/** Writes each ascending position as the number of positions skipped before it. So 0, 1, 5 becomes 0, 0, 3. */
 function writePositions(writer: ByteWriter, positions: readonly number[]): void {
   writer.writeVarint(positions.length);
   // The start value makes the first gap equal to the first position.

@@ -1,16 +1,16 @@
 /**
- * The delta, which is the first strategy of an anti-entropy session (see session.ts). It finds the missing records by
- * comparing version vectors, so its cost does not depend on the size of the state. A dot identifies a write by its
- * author and sequence number, and a version vector is the set of dots that a node has seen.
+ * The delta strategy, with which two nodes find and exchange the records that either of them lacks. It compares version
+ * vectors, so its cost does not depend on the size of the state.
  *
- * The requester sends its vector. The peer responds with its own vector and with the live (not yet replaced) records
- * whose dots the requester lacks. The requester then sends the records that the peer lacks. Records travel in pages,
- * and one run through all pages in both directions is called a pass. A new node fetches the whole state in the same
- * way, and after an interruption continues where it stopped.
+ * A *dot* identifies a write by its author and sequence number. A *version vector* is the set of dots that a node has
+ * seen. It stores them as ranges, so `rangeCount === 0` means that it is empty. A record is *live* until a later write
+ * replaces it.
  *
- * If a key was overwritten several times while the two nodes were disconnected, only its last record is sent, so the
- * two vectors never become equal. `ExchangedDots` remembers which dots a pass has dealt with. Otherwise every session
- * would look up the replaced records again.
+ * The requester sends its vector. The peer responds with its own vector, and with the live records that the requester
+ * lacks (a *pull*). The requester then sends the records that the peer lacks (a *push*). Records travel in pages. One
+ * run through all pages in both directions is a *pass*, and a *session* (session.ts) may make several passes.
+ *
+ * `always` asserts an invariant. `sometimes` only marks a case that the tests should reach.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Digest } from '../ids.ts';
@@ -28,9 +28,8 @@ import { PushRejections } from './push-rejections.ts';
 /**
  * Tracks which dots this node and one peer have exchanged. The information is lost when either of them restarts.
  *
- * A version vector stores its dots as ranges, so `rangeCount === 0` means that it is empty. A vector with many gaps has
- * many ranges, and is slow to process. The methods therefore subtract the exchanged dots first, which leaves only the
- * few recent dots to compare with such a vector.
+ * Replaced records are never sent, so two nodes with the same live records can still have different vectors. Without
+ * this class, every session would look up the replaced records again.
  */
 export class ExchangedDots {
   #peerVector: VersionVector | null = null;
@@ -39,8 +38,8 @@ export class ExchangedDots {
   /** The dots that the peer has seen and whose live records it has sent to this node. */
   pulledDots = new VersionVector();
   /**
-   * The dots that count as pulled only because the two Merkle roots were equal. Messages can arrive out of order, so
-   * that root may be older than the peer's vector, and this node may still lack these records.
+   * The part of `pulledDots` that is only assumed to be pulled, because the peer's Merkle root equalled this node's
+   * root. That root may have come in a delayed message, so the peer may have newer records that this node lacks.
    */
   #assumedDots = new VersionVector();
   /** The dots that this node has seen and whose live records the peer has accepted. */
@@ -62,10 +61,10 @@ export class ExchangedDots {
 
   /**
    * Returns the dots among `peerDots` whose records this node has not received. A record counts as received if this
-   * node has merged it, or if a complete pass omitted it because it had been replaced. The other anti-entropy modules
-   * all use this rule.
+   * node has merged it, or if a complete pass omitted it because it had been replaced.
    */
   computeUnreceived(peerDots: VersionVector, localVector: VersionVector): VersionVector {
+    // Subtracting `pulledDots` first is faster, because it leaves few dots to compare with the fragmented local vector.
     return peerDots.subtract(this.pulledDots).subtract(localVector);
   }
 
@@ -86,8 +85,9 @@ export class ExchangedDots {
     this.pushedDots = localVector.clone();
     if (this.#peerVector === null) return;
 
-    // If the peer's vector belongs to this very root, all its dots have certainly been pulled. Otherwise, only the dots
-    // that were certain before remain so. The peer's other dots are assumed, unless this node has seen them.
+    // All of the peer's dots now count as pulled. That is certain if the peer reported its vector together with this
+    // root. Otherwise, a dot is certain only if it was certain before or if this node has seen it. The rest are
+    // assumed.
     const certainDots = this.isPeerVectorCurrent(root)
       ? this.#peerVector
       : this.pulledDots.subtract(this.#assumedDots);
@@ -180,8 +180,8 @@ export function readDeltaPage(
   for (const dot of replica.iterateLiveDots(missingDots, after)) {
     always(missingDots.has(dot), 'a page has only records that the member lacks');
 
-    // A dot is excluded if the peer has already refused many records of the same category (see push-rejections.ts). The
-    // check uses stubs, which are records without their values, so that it reads no large value from the disk.
+    // `rejections` remembers which kinds of record the peer keeps refusing, and such records are not sent. The check
+    // reads only stubs (records without their values), to avoid reading large values from the disk.
     const isExcluded =
       rejections?.isEmpty === false &&
       replica.getRecordsByDot(dot, 'stub').every((stub) => rejections.shouldSkip(stub));
@@ -311,11 +311,11 @@ export class Delta {
   }
 
   /**
-   * Returns the dots of the records in the pending request. This node omits these records when it responds to the
-   * peer's own requests.
+   * Returns the dots that this node is already pushing to the peer. Responses to the peer's own requests leave these
+   * records out, to avoid sending them twice.
    *
-   * Records that conflict with a tombstone (the record of a delete) are not included. The pending request may get lost,
-   * and the peer must know of such records before it garbage-collects the tombstone (see stability.ts).
+   * A record that conflicts with a tombstone (the record of a delete) is worth sending twice, so its dot is not
+   * returned. The push may get lost, and the peer must have that record before it garbage-collects the tombstone.
    */
   getOutgoingDots(replica: Replica): VersionVector {
     const dots = new VersionVector();
@@ -342,8 +342,8 @@ export class Delta {
   }
 
   /**
-   * Whether this node's version vector has too many ranges to be sent in a request. A request carries the unneeded
-   * dots, which may fill the vector's gaps, so those must have too many ranges as well.
+   * Whether the version vector for a request would have too many ranges. A request carries the unneeded dots, which are
+   * this node's vector with some gaps filled. The first comparison is a cheap test that usually avoids computing them.
    */
   isVectorTooLong(replica: Replica): boolean {
     const { maxVectorRanges } = this.#options;
@@ -413,7 +413,8 @@ export class Delta {
     const { vector, records, after, root } = response;
     if (after !== null && !isAfterCursor(after, this.#pullCursor)) return 'no_progress';
 
-    // A peer omits its vector if its store accepts no writes, if it cannot read a record, or if the vector is too long.
+    // A peer omits its vector by sending an empty one. It does so if its store accepts no writes, if it cannot read a
+    // record, or if the vector is too long.
     const isVectorOmitted = vector.rangeCount === 0 && root !== EMPTY_STATE_ROOT;
     const peerVector = isVectorOmitted ? null : vector;
     this.#exchangedDots.onPeerVector(peerVector, root);
@@ -422,8 +423,8 @@ export class Delta {
     this.#recordPushOutcome(peerVector);
     this.countPulledRecords(records.length);
 
-    // `#peerVectorAtPassStart` will become the pulled dots, and is taken from the first page. A later page without a
-    // vector may have omitted records, so its empty vector replaces the first one, and nothing counts as pulled.
+    // At the end of the pull, the vector of the first page counts as pulled. But a page with an omitted vector may lack
+    // records. Its empty vector is then stored instead, so that nothing counts as pulled.
     if (this.#peerVectorAtPassStart === null || isVectorOmitted) this.#peerVectorAtPassStart = vector;
     this.#pullCursor = after;
     this.#isPullFinished = after === null;
@@ -486,7 +487,8 @@ export class Delta {
   #isAnotherPassUseful(replica: Replica): boolean {
     if (!this.#hasMadeProgress || this.#passCount >= this.#options.maxPasses) return false;
 
-    // While other peers deliver a large backlog, another pass would only repeat the records that gossip delivers.
+    // While other peers deliver a large backlog, another pass would only fetch recent writes, which arrive by gossip
+    // anyway.
     const isWaitingForLargeFetch = this.hasDelegatedRecords(replica) && this.#share.isLargeFetchRunning();
     return !isWaitingForLargeFetch;
   }

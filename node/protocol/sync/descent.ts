@@ -28,7 +28,7 @@ export class Descent {
   #requestedPrefixes: readonly string[] | null = null;
   /** How many of the ids that the peer has listed are missing on this node. */
   #missingIdCount = 0;
-  /** How many more keys this node has than the peer, in the subtrees of the current response so far. */
+  /** A subtree's surplus is how many more keys this node has there than the peer. This is the sum for one response. */
   #surplusKeyCount = 0;
   /** True if the descent has reached a limit and has left some subtrees to the next session. */
   isCutShort = false;
@@ -57,7 +57,7 @@ export class Descent {
     this.#requestedPrefixes = null;
     if (requestedPrefixes === null || response.type !== 'differences') return 'wrong_reply_type';
 
-    // The peer may compare only the first of the requested subtrees. The others stay in the queue for the next request.
+    // The peer may stop partway through the requested subtrees. The rest stay in the queue for the next request.
     const comparedCount = response.answered;
     if (comparedCount < 1 || comparedCount > requestedPrefixes.length) return 'wrong_answered_count';
     const allowedPrefixes = new Set(requestedPrefixes.slice(0, comparedCount));
@@ -110,8 +110,8 @@ export class Descent {
 
   /** Compares the ids in one subtree, and queues the records that only one of the two nodes has for transfer. */
   #compareRecordIds(prefix: string, peerIds: readonly RecordId[], replica: Replica): void {
-    // A nearly empty peer lists a whole subtree in a few bytes, but this node may have too many keys in the same
-    // subtree to list them without blocking other work.
+    // Listing many keys would block other work. That can happen if the peer has few keys in a subtree and this node has
+    // many, so the surplus is limited.
     const surplusKeyCount = Math.max(0, replica.trie.countKeys(prefix) - peerIds.length);
     if (this.#surplusKeyCount + surplusKeyCount > MAX_DESCENT_KEYS_PER_RESPONSE) {
       this.#postponeSubtree(prefix, surplusKeyCount);

@@ -4,8 +4,8 @@
  * The node keeps such a value.
  *
  * Usually the proof is still in transit, and the dispute ends by itself. If the dispute lasts, an operator must
- * investigate. Either the peer is malicious, or this node was restored from a backup that is so old that the cluster
- * has forgotten the deletes that followed it.
+ * investigate. Either the peer is malicious, or this node was restored from a very old backup. In the second case, the
+ * value was deleted long ago, and the cluster has discarded the record of the delete.
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Step } from '../step.ts';

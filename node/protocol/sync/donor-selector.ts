@@ -1,16 +1,14 @@
 /**
  * Decides which peer sends which records when several peers have the records that this node lacks, for example after a
- * network partition. The reconciler (reconciler.ts) consults this module when it starts an anti-entropy session, in
- * which two nodes compare their states and exchange the missing records in pages.
+ * network partition. reconciler.ts consults this module when it starts a session, in which two nodes compare their
+ * states and exchange the missing records in pages.
  *
  * A record is identified by its dot, which is its author and sequence number. A version vector is a set of dots. The
- * vector of a node contains all dots that the node has seen.
+ * vector of a node contains all dots that the node has seen. A vector with a `rangeCount` of 0 is empty.
  *
  * This node fetches each missing record from one peer at a time, called the donor. Its requests to the other peers list
- * the dots that the donor is delivering, so the other peers send only the rest.
- *
- * No donor is trusted to deliver. If a donor is too slow and another peer has the same records, this node requests them
- * from that other peer too.
+ * the dots that the donor is delivering, so the other peers send only the rest. If a donor is too slow and another peer
+ * has the same records, this node requests them from that other peer too.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -93,7 +91,7 @@ export class DonorSelector {
   }
 
   /**
-   * Determines the share of the work for a session that starts now.
+   * Returns the settings for a session that starts now. They limit which records, and how many, the session transfers.
    *
    * @param isOnlyPeer True if there is no other peer that could send the records.
    */
@@ -103,15 +101,17 @@ export class DonorSelector {
 
     const getMaxPageBytes = (requestedPageCount: number): number => {
       if (isOnlyPeer) return Number.POSITIVE_INFINITY;
-      // A limit of 0 yields a single record and the peer's version vector. Such a probe shows which records remain for
-      // this peer to send.
+      // With a limit of 0, the peer sends only one record and its version vector. The vector shows which records this
+      // peer still needs to send.
       if (shouldProbeFirst && requestedPageCount === 0) return 0;
       return FIRST_PAGE_BYTES * PAGE_GROWTH_FACTOR ** requestedPageCount;
     };
 
-    // With the task `leave`, a session starts only after the peer has had time to fetch the records itself. The session
-    // then pushes all of them, unless the peer is receiving them from another node. That decision is deferred until
-    // `getMaxPushCount` is first called, because over HTTP only the peer's first response shows its progress.
+    // A session with the task `leave` starts only after the peer has had time to fetch the records itself. It then
+    // pushes all remaining records, unless the peer is receiving them from another node.
+    //
+    // This is decided at the first call of `getMaxPushCount`, not now. Over HTTP, the peer's progress is unknown until
+    // its first response.
     let shouldPushAll: boolean | undefined;
     const getMaxPushCount = (): number => {
       const isPeerCatchingUp = (): boolean => peer.catchUpMonitor?.checkProgress(peer.exchangedDots) === true;
@@ -141,7 +141,6 @@ export class DonorSelector {
   #mayOverlapRunningFetch(isVectorCurrent: boolean): boolean {
     for (const session of this.#dependencies.listSessions()) {
       // `incomingDots` are the dots that the session's peer is expected to deliver, or null if its vector is unknown.
-      // The set is empty if its `rangeCount` is 0.
       const mayOverlap =
         session.incomingDots === null || (!isVectorCurrent && session.incomingDots.rangeCount > 0);
       if (mayOverlap && !this.#isDonorTooSlow(session, null)) return true;
@@ -150,8 +149,8 @@ export class DonorSelector {
   }
 
   /**
-   * Whether this peer's version vector is unknown, while another peer with the same Merkle root, and therefore the same
-   * records, is already sending its records.
+   * Whether another peer with the same Merkle root, and therefore the same records, is already sending them. This test
+   * is needed only if this peer's version vector is unknown or outdated, and returns false otherwise.
    */
   #isFetchingSameState({ id, root, exchangedDots }: DonorCandidate): boolean {
     if (exchangedDots.isPeerVectorCurrent(root)) return false;
@@ -210,8 +209,9 @@ export class DonorSelector {
     if (overdueMs <= 0) return false;
     if (alternativeDots === null) return true;
 
-    // The deadline has passed. The donor is still acceptable if it delivers the other peer's records at a high byte
-    // rate, or if it has earned enough extra time. Each of those records that has arrived earns a fixed amount of time.
+    // The deadline has passed. Only the records in `alternativeDots` count from here on. The donor is still acceptable
+    // if it delivers them at a high byte rate, or if it has earned enough extra time. Each delivered record earns a
+    // fixed amount.
     const hasEnoughThroughput =
       loadFactor * throughput.computeBytesPerMs(alternativeDots, now) >= minFetchBytesPerMs;
     if (hasEnoughThroughput) return false;

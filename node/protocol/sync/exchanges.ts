@@ -27,7 +27,7 @@ export type RequestPurpose =
   | { readonly kind: 'ack' }
   /** The request fetches records whose bytes the local store has lost. */
   | { readonly kind: 'repair' }
-  /** The request fetches the certificates (the signed records that admit or revoke members) of a lost member list. */
+  /** The request fetches the membership certificates, because this node has lost its member list. */
   | { readonly kind: 'certificates' };
 
 export type PendingExchange = RequestPurpose & {
@@ -115,7 +115,7 @@ export class Exchanges {
     const { step } = this.#dependencies;
     const pageSize = this.#pageSizes.get(peer)?.[lung];
     const sizeLimitReport = pageSize?.onFailure(exchange.requestPayload, failure, step.now) ?? null;
-    // The event reports that the failures point to a limit on the size of messages to this peer.
+    // A report means that the failures suggest a limit on the size of messages to this peer.
     if (sizeLimitReport !== null) step.emit({ type: 'limited', peer, lung, ...sizeLimitReport });
     return exchange;
   }
@@ -139,8 +139,8 @@ export class Exchanges {
   }
 
   /**
-   * Call this when a dead lung reaches the peer again. The recovery shows that an outage caused the earlier failures,
-   * and not the size of the messages.
+   * Call this when a lung reaches the peer again after an outage. The failures during the outage then no longer count
+   * as a sign that the messages were too large.
    */
   onLungRecovered(id: NodeId, lung: LungName): void {
     this.#pageSizes.get(id)?.[lung].onLungRecovered();

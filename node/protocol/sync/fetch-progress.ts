@@ -1,9 +1,9 @@
 /**
- * Tracks whether this node has fetched all records that one peer had at a certain moment after this node's start.
- * initial-sync.ts and recovery.ts use the result to decide when the node has caught up.
+ * Tracks whether this node has caught up with one peer after a start. The target is the peer's state at a fixed moment,
+ * so that later writes cannot keep moving it.
  *
- * The decision is based on version vectors. A version vector is the set of writes that a node has seen. Each write in
- * it is identified by a *dot*, which is the write's author and sequence number.
+ * The target is a version vector, which is the set of writes that a node has seen. Each write is identified by a *dot*,
+ * which is its author and sequence number.
  */
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
@@ -17,7 +17,7 @@ export class FetchProgress {
   readonly #replica: Replica;
   /** The writes that this node has to fetch, or null until the peer has reported an up-to-date version vector. */
   #targetVector: VersionVector | null = null;
-  /** The lowest number of values that this node has had since it received everything in the target. */
+  /** The lowest number of values that this node has held since the peer finished sending. */
   #minLocalValueCount = Infinity;
 
   constructor(replica: Replica, peerRecordCount: number) {
@@ -26,14 +26,14 @@ export class FetchProgress {
   }
 
   /**
-   * Checks whether this node has fetched the peer's state. The argument has the Merkle root that the peer last
-   * reported, and the record of what the two nodes have exchanged.
+   * Checks whether this node has fetched the peer's state. `root` is the Merkle root that the peer last reported.
+   * `exchangedDots` tracks the peer's version vector, and which writes the two nodes have sent each other.
    *
    * @returns A version vector that describes the fetched state, or null if this node has not fetched that state yet.
    */
   findFetchedVector({ root, exchangedDots }: PeerSyncState): VersionVector | null {
-    // The first up-to-date vector that the peer reports becomes the target, and stays the target. While clients keep
-    // writing, this node would never reach the peer's latest vector.
+    // The first vector that is up to date with the peer's root becomes the target. It is never updated, because this
+    // node would not reach a moving target while clients keep writing.
     if (exchangedDots.isPeerVectorCurrent(root))
       this.#targetVector ??= exchangedDots.peerVector?.clone() ?? null;
 
@@ -51,15 +51,12 @@ export class FetchProgress {
     if (isAnythingUnreceived) return false;
     if (target.isSubsetOf(replica.vector)) return true;
 
-    // The peer has sent everything that it has, yet some writes in the target came without a record. There are two
-    // possible reasons:
+    // The peer has sent all its records, but this node still lacks some writes of the target. Either those writes were
+    // overwritten, which is harmless. Or they were deletes whose records (tombstones) the peer has garbage-collected.
+    // Then this node still holds the deleted values, and has not caught up.
     //
-    // - The writes were overwritten, which is harmless.
-    // - The writes were deletes, and the peer has garbage-collected their records (tombstones). This node then still
-    //   has the deleted values, and has not caught up.
-    //
-    // The second case shows in the number of values. This node then has more values than the peer's records and the
-    // later writes can account for.
+    // Counting tells the cases apart. Without leftover values, this node holds at most one value for each of the peer's
+    // records, plus one for each later write.
     const localValueCount = replica.countRecords() - replica.tombstoneCount;
     this.#minLocalValueCount = Math.min(this.#minLocalValueCount, localValueCount);
     const laterWriteCount = replica.vector.subtract(target).dotCount;

@@ -63,13 +63,13 @@ export class FullComparisonSchedule {
   /**
    * Whether a comparison has been requested, or the pause since the last comparison is over.
    *
-   * After a peer has reconnected, the pauses start short and then double: each lasts as long as the time since the
-   * reconnection. This phase ends when they reach `maxFullComparisonPauseMs`, or when the roots are equal. Outside this
-   * phase, most peers are compared only rarely.
+   * After a peer has reconnected, the pauses start short. Each pause equals the time since the reconnection, so the
+   * pauses double. This phase ends when they reach `maxFullComparisonPauseMs`, or when the roots are equal. Afterwards,
+   * the pauses are much longer for most peers.
    *
-   * @param isComparedFrequently Keeps this peer's pauses within `maxFullComparisonPauseMs`. The caller sets it at least
-   *   for this node's successor, the next member in the order of ids. The successors form a ring, so every difference
-   *   in the cluster shows between some node and its successor.
+   * @param isComparedFrequently Limits this peer's pauses to `maxFullComparisonPauseMs`. The caller sets it at least
+   *   for the next member in the order of ids. These pairs form a ring, so any difference in the cluster shows in one
+   *   of them.
    */
   isDue(now: number, rootsDifferSince: number, isComparedFrequently: boolean): boolean {
     if (this.isRequested(rootsDifferSince)) return true;

@@ -2,10 +2,11 @@
  * Decides whether gossip is keeping this node and one peer up to date. If so, the node can skip an anti-entropy session
  * with that peer, in which the two would compare and repair their states.
  *
- * While clients write, the Merkle roots in the heartbeats always differ, even though gossip or direct pushes deliver
- * every record. A session would only send those records again. So this module takes a checkpoint of both nodes' version
- * vectors (the sets of dots, or write ids, that they have seen). Different roots are ignored as long as each node soon
- * receives everything that the other node had at the checkpoint.
+ * A dot is the id of a write, and a version vector is the set of dots that a node has seen.
+ *
+ * While clients write, the Merkle roots of the two nodes always differ, even though gossip delivers every record. A
+ * session would only send those records again. So this module takes a checkpoint of both nodes' version vectors.
+ * Different roots are ignored as long as each node soon receives everything that the other node had at the checkpoint.
  */
 import { VersionVector } from '../state/version-vector.ts';
 import type { ExchangedDots } from './delta.ts';
@@ -74,11 +75,10 @@ export class GossipProgress {
 
     // First check that this node has received the peer's records. After the deadline, it must have everything that the
     // peer had at the checkpoint. Before the deadline, only the dots that were already overdue at the checkpoint count.
-    //
-    // A record that was replaced before it arrived leaves a permanent gap in the local vector. `computeUnreceived`
-    // omits such a dot once a session has dealt with it. A vector with a `rangeCount` of 0 is empty.
     const expectedDots = hasDeadlinePassed ? checkpoint.peerVector : checkpoint?.overdueDots;
     let overdueDots = NO_DOTS;
+    // A `rangeCount` above 0 means that a vector is not empty. `computeUnreceived` ignores the dots that a session has
+    // already dealt with, because a record that was replaced in transit never arrives.
     if (expectedDots && expectedDots.rangeCount > 0)
       overdueDots = exchangedDots.computeUnreceived(expectedDots, localVector);
     if (overdueDots.rangeCount > 0 && !overdueDots.isSubsetOf(getDotsFromOtherPeers())) return false;

@@ -1,7 +1,7 @@
 /**
  * Decides when a node has caught up with the cluster after its start. Until then, the node must not report that a key
- * is absent or that its state is complete. Once the node has seen a peer, the decision is final, so that no peer can
- * take a serving node out of service.
+ * is absent or that its state is complete. A node that has caught up stays that way, so that no peer can take it out
+ * of service. Only its very first contact with a peer can reverse the decision (see `onBeacon`).
  *
  * Usually the node has caught up when it has fetched all records of one peer that has caught up itself. When a whole
  * cluster starts, there is no such peer. The node then needs the records of all online peers, and waits a while for the
@@ -30,7 +30,7 @@ export interface InitialSyncDependencies {
   /** The current time, the settings, and the output for effects, which all modules of the protocol core share. */
   readonly step: Step;
   readonly self: NodeId;
-  /** Returns the certificates that the operator has signed for this node. */
+  /** Returns the certificates by which the cluster's operator has admitted this node. */
   readonly listAdmissions: () => readonly SignedRecord[];
   readonly replica: Replica;
   readonly members: {
@@ -50,19 +50,15 @@ export interface InitialSyncDependencies {
 }
 
 /**
- * If no peer has caught up, this node counts as caught up once no old record has arrived for a quiet period. A record
- * is old if it was written before this node's start. The length of the period depends on the situation. All values are
- * estimates.
+ * If no peer has caught up, this node waits for a quiet period in which no old record arrives. It then counts as caught
+ * up. A record is old if it was written before this node's start. These are the lengths of the period, all estimates.
  */
 const QUIET_PERIOD_MS = {
   /** All members are online, but one of them may still be fetching records from a node that this node does not know. */
   allOnline: 1_000,
   /** Some members are offline, and this node has been a member before. */
   returningMember: 1_500,
-  /**
-   * Some members are offline and may have all the data, or a peer's state stays different, for example because a store
-   * is full.
-   */
+  /** Any other case. Offline members may have all the data, or this node cannot fetch all records of some peer. */
   uncertain: 10_000,
 } as const;
 
@@ -72,13 +68,13 @@ const QUIET_PERIOD_MS = {
  */
 const MAX_RECORD_LEAD_IN_NEW_CLUSTER = 64;
 
-/** What a peer has reported about itself, and how far this node is with fetching that peer's records. */
+/** What a peer has reported about itself, and this node's progress in fetching that peer's records. */
 interface SourcePeer {
   readonly hasCaughtUp: boolean;
   readonly progress: FetchProgress;
   /** True once this node has fetched the peer's records. */
   isFetched: boolean;
-  /** True if the peer has been healing since its first beacon, so that this node has never seen the lost records. */
+  /** True if the peer has been healing ever since it first contacted this node. */
   isHealingSinceFirstContact: boolean;
   /** True if the peer knows of a node that is offline. */
   isWaitingForOfflineNode: boolean;
@@ -110,8 +106,8 @@ export class InitialSync {
   #isWaitingForOfflineNode = true;
   #hasReceivedBeacon = false;
   /**
-   * True if the damaged store contains records by this node that no member had before the loss. A member can have
-   * received such records after the loss, so they do not prove that the member knew this node before.
+   * True if this node had written records, but had met no member, before the loss. A member that has those records got
+   * them after the loss, so they do not prove that it knew this node before.
    */
   #hasUnsharedRecords = false;
 
@@ -127,7 +123,7 @@ export class InitialSync {
     return this.#loss !== null;
   }
 
-  /** The flags that this node sends in its beacon, the summary of its state in each heartbeat and poll. */
+  /** The flags for this node's beacon. A beacon summarises a node's state in each heartbeat and poll. */
   get beaconFlags(): Pick<Beacon, 'isHealing' | 'isCatchingUp' | 'isWaiting'> {
     const { isHealing } = this;
     if (this.#state !== 'done')
@@ -148,8 +144,8 @@ export class InitialSync {
   start(loss: RecordLoss | null, isJoining = false): void {
     const { self, step, members, replica } = this.#dependencies;
 
-    // A node that was still joining may not have met any member before the loss. Its empty list of members is then
-    // treated as unknown, and only signed records can show which members knew the node.
+    // `loss.members` lists the members that knew this node before the loss. A node that was still joining may have an
+    // empty list. That list is treated as unknown (null), so that `#hasRecordsFromBeforeLoss` decides instead.
     const hasMetNobody = isJoining && loss?.members?.length === 0;
     this.#loss = hasMetNobody ? { ...loss, members: null } : loss;
     this.#hasUnsharedRecords = hasMetNobody && replica.vector.getLastSequence(self) > 0;
@@ -245,8 +241,8 @@ export class InitialSync {
   }
 
   /**
-   * Returns the online peers with which this node can catch up. Without the member list, the node fetches no records,
-   * so there are normally no such peers.
+   * Returns the online peers with which this node can catch up. The node fetches no records until it has the operator's
+   * list of members, so until then there are normally no such peers.
    */
   #listUsableOnlinePeers(): readonly PeerSyncState[] {
     const { listPeers, wasSeenRecently, recovery, replica } = this.#dependencies;
@@ -278,9 +274,13 @@ export class InitialSync {
   }
 
   /**
-   * Whether a peer's version vector (the set of writes that it has seen) includes records by or about this node from
-   * before the loss. A healing node signs nothing, so every record by this node is from before the loss. In a cluster
-   * with an operator, the node may never have signed a record, but the operator has signed its admission.
+   * Whether the peer has seen a record from before the loss that shows that it knew this node. Two kinds of record
+   * qualify:
+   *
+   * - A record by this node. A healing node signs nothing, so all its records are from before the loss.
+   * - The certificate by which the operator admitted this node.
+   *
+   * @param peerVector The set of writes that the peer has seen. Each write is identified by its `dot`.
    */
   #hasRecordsFromBeforeLoss(peerVector: VersionVector, loss: RecordLoss): boolean {
     const { self, listAdmissions, replica } = this.#dependencies;
@@ -321,7 +321,7 @@ export class InitialSync {
     if (hasFetchedAllOnlinePeers && !this.#isAnyNodeOffline(onlinePeers))
       return step.now - this.#lastOldRecordAt >= QUIET_PERIOD_MS.allOnline;
 
-    // A quiet period proves nothing if no records arrive only because all sessions fail or are slow.
+    // Records may fail to arrive only because every sync session fails or is slow. A quiet period then proves nothing.
     if (fetchedPeers.length === 0 && onlinePeers.every((peer) => peer.hasUnfinishedSession)) return false;
 
     const quietPeriodMs =

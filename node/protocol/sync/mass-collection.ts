@@ -16,8 +16,8 @@ import {
 type RecordCounts = Pick<Replica, 'countRecords' | 'tombstoneCount'>;
 
 /**
- * A drop in the record count belongs to a new collection only if there was no drop for this long. Only the first third
- * of this gap still counts as part of the old collection. The rest leaves time to compare the tries.
+ * A drop in the record count starts a new collection only if there was no drop for this long. A collection ends
+ * `MASS_COLLECTION_WAIT_MS` after its last drop, so this longer gap leaves time to compare the tries in between.
  */
 const MIN_GAP_BETWEEN_COLLECTIONS_MS = 3 * MASS_COLLECTION_WAIT_MS;
 
@@ -33,8 +33,8 @@ export class MassCollectionDetector {
   onPeerRecordCount(peerRecordCount: number, replica: RecordCounts, now: number): void {
     this.#observeLocalCount(replica, now);
 
-    // A peer that collects many tombstones shares them with this node, which either still has them or has just
-    // collected them too. Without them, a drop means that the peer has lost records, and needs them back at once.
+    // A drop in the peer's count can also mean that the peer has lost records, and needs them back at once. It counts
+    // as a collection only if this node has many tombstones too, or if there was another drop just before.
     const hadManyTombstones =
       replica.tombstoneCount >= MIN_MASS_COLLECTION_RECORDS ||
       now - this.#lastDropAt < MASS_COLLECTION_WAIT_MS;

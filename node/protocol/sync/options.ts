@@ -5,11 +5,11 @@
  *
  * A session first exchanges version vectors, which summarise the writes that each node has seen (delta.ts). If that is
  * not enough, the session compares the two Merkle tries from the root down, which is called a descent (descent.ts).
- * Each heading below names the file that uses and explains the values under it. "An estimate" marks a value that was
- * not derived from a measurement.
  *
  * A beacon is the summary of its state that a node sends with each heartbeat and HTTP poll. A page is the portion of
- * records that one message carries. In the comments, "raising it" and "lowering it" refer to the documented value.
+ * records that one message carries.
+ *
+ * Each heading below names the file that uses the values under it. "An estimate" marks a value that was not measured.
  */
 import { MAX_RECORDS_PER_MESSAGE } from '../record-list.ts';
 import { MAX_PULL_BYTES, MAX_PUSH_BYTES } from './messages.ts';
@@ -30,7 +30,7 @@ export interface SyncOptions {
   readonly minFullComparisonPauseMs: number;
   /** The limit up to which the pause between full comparisons doubles. Default 30 s, an estimate. */
   readonly maxFullComparisonPauseMs: number;
-  /** Replaces `deliveryMs` for a record that probably no peer pushes to this node. Default 100 ms. */
+  /** Replaces `deliveryMs` if no peer is likely to push the record to this node. Default 100 ms. */
   readonly polledDeliveryMs: number;
   /**
    * How long this node waits if it is the peer's turn to start the session. Default 150 ms, which is ample because a
@@ -38,9 +38,9 @@ export interface SyncOptions {
    */
   readonly peerStartWaitMs: number;
   /**
-   * How long this node waits for a peer that lacks more than `largeDifferenceThreshold` records to fetch them. Default
-   * 1000 ms, by which time the peer has the records or has sent another request. A peer whose requests reach no node
-   * gets the records this much later.
+   * A peer that lacks more than `largeDifferenceThreshold` records normally fetches them itself. This node waits this
+   * long for that before it sends them. Default 1000 ms, by which time the peer has the records or has sent another
+   * request.
    */
   readonly peerFetchWaitMs: number;
   /**
@@ -123,8 +123,8 @@ export const SYNC_DEFAULTS: SyncOptions = {
 export const SESSION_JITTER = 0.3;
 /**
  * Heartbeats include this node's version vector only if it has at most this many authors and ranges of sequence
- * numbers. A long vector is sent in parts. Peers reject larger vectors, so raising these limits changes the protocol.
- * Above the limits, sessions resend some of the records that gossip delivers.
+ * numbers. Without the vector, sessions resend some of the records that gossip delivers. Peers reject larger vectors,
+ * so raising these limits changes the protocol.
  */
 export const MAX_BEACON_AUTHORS = 1_024;
 export const MAX_BEACON_RANGES = 4_096;
@@ -135,19 +135,18 @@ export const MAX_BEACON_RANGES = 4_096;
  */
 export const MAX_BEACON_WRITERS = 64;
 /**
- * After the Merkle roots have differed for this long, version vectors are used to determine which records a peer has
- * (see stability.ts).
+ * Equal Merkle roots show that a peer has all of this node's records. If the roots have differed for this long, version
+ * vectors are used instead to determine which records the peer has (see stability.ts).
  *
- * A tombstone (the record of a delete) is garbage-collected when it is 10 s old (`collectAfterMs`). Which peers have it
- * must be known half a collection round earlier, and a round takes 4 s (`collectEveryMs`). This value must therefore
- * stay below 8 s, or members collect different tombstones. Raising it also delays a node that is recovering lost
- * records or leaving the cluster.
+ * The value must stay below 8 s, or members garbage-collect different tombstones (records of deletes). A tombstone is
+ * collected at the age of 10 s (`collectAfterMs`), and which peers have it must be known 2 s earlier (half of
+ * `collectEveryMs`). Raising the value also delays a node that is recovering lost records or leaving the cluster.
  */
 export const EQUAL_ROOTS_WAIT_MS = 6_000;
 /**
- * This node starts a session with a member that is not a neighbour (a member that it monitors closely) once that member
- * has blocked the collection of tombstones for this long. An estimate. Raising it keeps more tombstones. Lowering it
- * causes sessions between all pairs of members while version vectors are too long for heartbeats.
+ * A node normally runs sessions only with a few neighbours. It also starts a session with any other member that has
+ * blocked the collection of tombstones for this long. An estimate. Raising it keeps more tombstones. Lowering it causes
+ * sessions between all pairs of members while version vectors are too long for heartbeats.
  */
 export const STABILITY_OVERDUE_MS = 30_000;
 /**
@@ -280,7 +279,7 @@ export const SESSION_DEFAULTS: SessionOptions = {
 
 /**
  * How many new records a session remembers in order to announce them to other members. Gossip does not announce larger
- * sets (see its option `announceMax`).
+ * sets (see its option `maxAnnouncedRecords`).
  */
 export const MAX_RECORDS_TO_ANNOUNCE = 100;
 
@@ -335,8 +334,8 @@ export const MAX_POLL_VECTOR_RANGES = 2_048;
 // ── throughput-window.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Records of at least this size count towards a donor's throughput. Smaller records are only counted by number, because
- * delivering one of them per `fetchTimePerRecordMs` requires at most 4 MB/s.
+ * Records of at least this size count towards a donor's throughput in bytes (`minFetchBytesPerMs`). Smaller records
+ * need no such rule: even at 4 MB/s, each arrives within its `fetchTimePerRecordMs`.
  */
 export const LARGE_RECORD_BYTES = 1_024;
 /**
@@ -366,7 +365,7 @@ export const SUBTREE_RESPONSE_BYTES = RECORD_ID_BYTES * RESPONDER_DEFAULTS.idLis
 
 /** Every network link is assumed to deliver this much (64 KiB) before a request times out. */
 export const MIN_LINK_CAPACITY_BYTES = 65_536;
-/** One session's share of that capacity if sessions with two peers run in both directions. */
+/** The capacity per session if four sessions share the link: two peers, with one session in each direction. */
 export const MIN_SHARED_LINK_CAPACITY_BYTES = MIN_LINK_CAPACITY_BYTES / 4;
 /** The smallest page size, which fits a record of typical size. An estimate. No known proxy has a lower limit. */
 export const MIN_PAGE_BYTES = 4_096;

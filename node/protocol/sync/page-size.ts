@@ -1,24 +1,22 @@
 /**
- * Adapts the page size, which is how many bytes of records one message to or from a peer may carry. exchanges.ts keeps
- * one instance for each peer and lung (one of the node's two transports, libp2p or HTTP). An exchange is a request and
- * its response. There are two sizes: one for the records that a request pushes, and one for those that a response
- * returns (a pull).
+ * Adapts the page size, which is how many bytes of records one message may carry. The push size limits the records in a
+ * request to a peer. The pull size limits the records in the peer's response. A request and its response form an
+ * exchange.
  *
- * A slow link and a proxy that limits the size of bodies have the same symptom: large messages do not arrive. The page
- * sizes shrink until messages arrive, and then slowly grow again. A size can be frozen, which stops it from growing.
- * The first freeze lasts a minute, and each further freeze lasts twice as long.
+ * A slow link and a proxy that limits the size of bodies have the same symptom: large messages do not arrive. The sizes
+ * therefore shrink until messages arrive, and then grow again. Some failures also freeze both sizes, which stops them
+ * from growing. The first freeze lasts a minute, and each further freeze lasts twice as long.
  *
- * - If a request is refused for its size (HTTP 413), the size of requests is halved and frozen.
- * - If an exchange is cut off, both sizes drop to a quarter. They are frozen if an exchange has succeeded since the
- *   previous failure.
- * - If an exchange times out, both sizes drop to a quarter, but not below what every link can deliver in time.
- * - If an exchange times out even at that size although smaller messages arrive, several sessions share a slow link.
- *   The sizes drop to a quarter again, and are frozen.
- * - If a message that is at least half full arrives, its size limit doubles, unless the sizes are frozen.
+ * - A request is refused as too large (HTTP 413): the push size is halved, and a freeze begins.
+ * - An exchange is cut off: both sizes drop to a quarter. If the previous exchange succeeded, a freeze begins.
+ * - An exchange times out: both sizes drop to a quarter, but not below the safe size, `MIN_LINK_CAPACITY_BYTES`. Even a
+ *   slow link delivers that much in time.
+ * - An exchange times out at the safe size, although the previous one succeeded: other traffic is sharing the link.
+ *   Both sizes drop below the safe size, and a freeze begins.
+ * - A message arrives that is at least half full: the size for its direction doubles, except during a freeze.
  *
- * If a single record does not get through, records of that size are skipped while the sizes are frozen, so that the
- * other records still arrive. A cutoff is never blamed on a record that fits into the smallest page, because that would
- * skip nearly all records.
+ * If even a message with a single record does not get through, records of that size are skipped during the freeze, so
+ * that the other records still arrive.
  */
 import { always } from '../assertions.ts';
 import {
@@ -59,7 +57,10 @@ const GROWTH_FACTOR = 2;
 const SHRINK_DIVISOR_AFTER_REFUSAL = 2;
 const SHRINK_DIVISOR_AFTER_OTHER_FAILURE = 4;
 
-/** The page sizes for one peer and lung. Times are milliseconds on the monotonic clock. */
+/**
+ * The page sizes for one peer on one lung. A lung is one of the node's two transports, libp2p or HTTP. Times are
+ * milliseconds on the monotonic clock.
+ */
 export class AdaptivePageSize {
   #maxPullBytes = MAX_PULL_BYTES;
   #maxPushBytes = MAX_PUSH_BYTES;
@@ -119,8 +120,7 @@ export class AdaptivePageSize {
     const hadSucceeded = this.#hasSucceededSinceFailure;
     this.#hasSucceededSinceFailure = false;
 
-    // Every link can deliver the safe size in time. If even that size times out while other exchanges succeed, the link
-    // is shared with other sessions.
+    // A timeout at the safe size, directly after a success, means that other traffic is sharing the link.
     const hasTimedOutAtSafeSize = failure === null && this.#maxPullBytes <= MIN_LINK_CAPACITY_BYTES;
     const isLinkCongested =
       hasTimedOutAtSafeSize && hadSucceeded && request.bytes > MIN_SHARED_LINK_CAPACITY_BYTES;
@@ -131,6 +131,7 @@ export class AdaptivePageSize {
 
     // The rest applies only if the size of the request's records can have caused the failure.
     if (request.recordCount === 0 || failure === null) return null;
+    // A cutoff is not blamed on records that fit into the smallest page, because nearly all records would be skipped.
     if (failure === 'cut' && request.bytes <= MIN_PAGE_BYTES) return null;
 
     let isRecordTooLarge = false;
@@ -145,7 +146,7 @@ export class AdaptivePageSize {
     return this.#reportOnce({ bytes: request.bytes, isRecord: isRecordTooLarge });
   }
 
-  /** Call this when a dead lung reaches the peer again. The earlier failures were then not caused by message sizes. */
+  /** Call this when the peer is reachable again after an outage. The outage explains the earlier failures. */
   onLungRecovered(): void {
     this.#singleRecordCutoffs.count = 0;
     this.#maxRecordBytes = Infinity;

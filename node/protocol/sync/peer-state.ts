@@ -14,30 +14,30 @@ import { MassCollectionDetector } from './mass-collection.ts';
 import { StabilityTracker } from './stability.ts';
 
 /**
- * What a peer has reported about its state, and when the next session with it is due. Times are milliseconds on the
- * monotonic clock.
+ * What a peer has reported about its state, and when the next session with it is due. The peer reports its state in
+ * short periodic summaries, called beacons. Times are milliseconds on the monotonic clock.
  */
 export interface PeerSyncState {
   readonly id: NodeId;
   /** The Merkle root that the peer last reported over either transport, or null if it has reported none. */
   root: Digest | null;
-  /** Whether the peer's store has lost records that it has not fetched again, or null before the first beacon. */
+  /** Whether the peer has lost records and has yet to fetch them again. Null before the first beacon. */
   isHealing: boolean | null;
-  /** When the peer's last beacon arrived. A beacon is the summary of its state in a heartbeat or a poll response. */
+  /** When the peer's last beacon arrived. */
   beaconAt: number;
   /**
-   * The local store's last serial number when the two roots were last equal, or 0 if they never were. A serial number
-   * is a record's position in the store. The peer has every record that this node had stored up to that position.
+   * A serial number is a record's position in the local store. This is the highest serial number at the time when the
+   * two roots were last equal, or 0 if they never were. The peer has every record up to that position.
    */
   serialAtEqualRoots: number;
-  /** Also tracks up to which serial number the peer has every record, but works even if the roots are never equal. */
+  /** Tracks which local records the peer has, even if constant writes keep the roots from ever being equal. */
   readonly stability: StabilityTracker;
   /**
-   * The highest sequence number among the peer's own writes that this node had when the roots were last equal. This
-   * node lacks none of the peer's earlier writes.
+   * Each node numbers its own writes. This is the number of the peer's latest write that this node had when the roots
+   * were last equal. This node has all earlier writes of the peer too.
    */
   peerSequenceAtEqualRoots: number;
-  /** The set of writes that the peer has seen, and the writes that sessions have already exchanged with the peer. */
+  /** Tracks which writes the peer has seen, and which writes sessions have already exchanged. A dot is a write's id. */
   readonly exchangedDots: ExchangedDots;
   /** Determines whether gossip keeps both nodes up to date, so that no session is needed. */
   readonly gossipProgress: GossipProgress;
@@ -45,7 +45,7 @@ export interface PeerSyncState {
   readonly fullComparison: FullComparisonSchedule;
   /** Detects that the roots differ because one of the nodes is garbage-collecting many records of deletes. */
   readonly massCollection: MassCollectionDetector;
-  /** The records that the peer claims, without proof, to have replaced. */
+  /** The local records that have been replaced according to the peer, although this node has seen no proof of that. */
   readonly disputes: Disputes;
   /** Since when the two roots have differed without interruption, or null if they are not known to differ. */
   rootsDifferSince: number | null;
@@ -57,7 +57,7 @@ export interface PeerSyncState {
   catchUpMonitor: CatchUpMonitor | null;
   /** True if a session is due as soon as the roots differ, without the usual delay. */
   isUrgent: boolean;
-  /** The two different roots that the last session failed to change, or null if that session made progress. */
+  /** The two roots, if the last session left them different and unchanged. Null if that session made progress. */
   stuckRoots: { readonly local: Digest; readonly remote: Digest } | null;
   /**
    * When the peer last sent a request, or null if it never did. This node normally starts no session while the peer is

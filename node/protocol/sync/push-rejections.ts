@@ -3,8 +3,9 @@
  * that has no space for it. Once the peer has refused many records of one category, the session sends no more records
  * of that category. The next session tries again.
  *
- * Each author has two categories: its new keys and its large overwrites. The unacceptable records of a malicious author
- * therefore do not block the records of other authors, and new keys do not block overwrites, which often fit.
+ * Each author has two categories: records that create a key, and large records that overwrite a key. Authors are
+ * counted separately, so that a malicious author cannot block the records of others. Overwrites are counted separately,
+ * because they often fit when new keys do not.
  */
 import { getUnsealedLength, type FormerRecord } from '../state/former-record.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -40,10 +41,11 @@ export class PushRejections {
 }
 
 /**
- * Whether a record may be skipped if the peer lacks space. Deletes and small overwrites are always sent, because they
- * may free space. So are the records of the reserved keys, which the cluster itself needs.
+ * Returns whether a record counts as needing space on the peer. Only such records may be skipped. Deletes and small
+ * overwrites are always sent, because they may free space. Reserved keys are always sent, because the cluster itself
+ * needs them.
  *
- * @param record Any record, with or without its value loaded.
+ * @param record Any record. The type `FormerRecord` also allows a record whose value is not loaded.
  */
 export function needsSpace(record: FormerRecord): boolean {
   const { key, value, context } = record;
@@ -52,7 +54,7 @@ export function needsSpace(record: FormerRecord): boolean {
   return value !== null && !isReserved(key) && !isSmallOverwrite;
 }
 
-/** Returns the key of the record's category. The record's `dot` consists of its author and its sequence number. */
+/** Returns the name of the record's category. A record's `dot` holds its author and its sequence number. */
 function getCategory({ dot, context }: SignedRecord): string {
   const isNewKey = context.length === 0;
   // The suffix "again" marks the author's overwrites.

@@ -1,19 +1,24 @@
 /**
- * Schedules and runs this node's anti-entropy sessions. Anti-entropy compares the states of two nodes and repairs the
- * difference, so that a record arrives even if gossip has missed it. This is the main file of the folder, which
- * contains everything that a node needs to catch up with its peers.
+ * Schedules and runs this node's anti-entropy sessions. A session compares the states of two nodes and repairs the
+ * difference, so that a record arrives even if gossip has missed it.
  *
- * Each peer regularly sends a beacon, which contains the Merkle root of its state and usually its version vector. A
- * version vector is the set of dots that a node has seen, and a dot identifies a write by its author and sequence
- * number. A session is due once the two roots have differed for a while. It is due at once after the first contact, and
- * after a lung (one of the node's two transports, libp2p or HTTP) has failed or recovered. If both nodes see that their
- * roots differ, only one of them starts a session. A session that does not help makes the next one wait longer.
+ * Each peer regularly sends a beacon with the Merkle root of its state, and usually with its version vector. A dot
+ * identifies a write by its author and sequence number. A version vector is the set of dots that a node has seen.
  *
- * A session can do two things. A "delta" exchanges the records that the version vectors show as missing. A "full
- * comparison" also finds differences that the vectors do not show, by descending the two Merkle tries.
+ * A session is due once the two roots have differed for a while. It is due at once after the first contact, and after a
+ * lung has failed or recovered. A lung is one of the node's two transports, libp2p or HTTP. Only one of the two nodes
+ * starts the session. It does one or both of these things:
  *
- * Read messages.ts next for the protocol, then session.ts for the requester's side and responder.ts for the other side.
- * initial-sync.ts and recovery.ts decide when a node has caught up after a start or after a loss of records.
+ * - A "delta" exchanges the records that the version vectors show as missing.
+ * - A "full comparison" descends the two Merkle tries, and also finds differences that the vectors do not show.
+ *
+ * Further terms:
+ *
+ * - A dot is "pulled" once this node no longer needs to request it from the peer.
+ * - A session is "stuck" if it changes neither root although the roots differ.
+ * - A session "delegates" records if it leaves them to the sessions with other peers.
+ *
+ * messages.ts describes the protocol. session.ts implements the requester's side, and responder.ts the other side.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Beacon } from '../inputs-effects.ts';
@@ -132,7 +137,8 @@ export class Reconciler {
     const { vector } = replica;
     const root = replica.getRoot();
 
-    // A beacon has room for few authors. Only a small, fully linked cluster may use the higher limit.
+    // The vector may have up to `MAX_BEACON_AUTHORS` authors in a small, fully linked cluster. In any other cluster,
+    // the lower limit `MAX_BEACON_WRITERS` applies.
     const isSmallCluster = this.#dependencies.isFullMesh() && this.#peers.size < MAX_BEACON_WRITERS;
     const maxAuthors = isSmallCluster ? MAX_BEACON_AUTHORS : MAX_BEACON_WRITERS;
     const isVectorShortEnough = vector.authorCount <= maxAuthors && vector.rangeCount <= MAX_BEACON_RANGES;
@@ -158,8 +164,7 @@ export class Reconciler {
 
   /**
    * Whether this node has the author's writes in this inclusive range of sequence numbers, or the writes that replaced
-   * them. A record that was replaced early may never arrive. It counts only if a session with the author itself has
-   * covered it, because no other peer is trusted on this.
+   * them. A replaced write may never arrive. Only the author is trusted to confirm that no write is missing.
    */
   hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean {
     const { replica, refusals } = this.#dependencies;
@@ -171,8 +176,8 @@ export class Reconciler {
     );
     if (unseenDots.rangeCount === 0) return true;
 
-    // A dot counts as "pulled" once a session has covered it. That includes records that this node has refused and
-    // therefore lacks, so `hasPulled` is reliable only if there are no refusals.
+    // Refused records also count as pulled, although this node lacks them. `hasPulled` is therefore reliable only if
+    // there are no refusals.
     return refusals.dots.rangeCount === 0 && peer?.exchangedDots.hasPulled(unseenDots) === true;
   }
 
@@ -239,13 +244,14 @@ export class Reconciler {
   }
 
   /**
-   * While the roots differ, uses the version vectors to determine which of this node's records the peer has. A record
-   * that the peer has is called stable, and only a stable tombstone may be collected.
+   * Determines from the version vectors which of this node's records the peer has. Such records are called stable. A
+   * tombstone may be garbage-collected only when it is stable.
    */
   #updateStabilityFromVectors({ id, rootsDifferSince, stability, exchangedDots }: PeerSyncState): void {
     const { step, replica, refusals, isNeighbour, isFullMesh } = this.#dependencies;
 
-    // A neighbour first gets time to reach an equal root. Other members matter only in a full mesh.
+    // For a neighbour, the vectors are used only if the roots stay different for a while. For any other member, they
+    // are used only in a full mesh.
     const hasWaitedForEqualRoots =
       rootsDifferSince !== null && step.now - rootsDifferSince >= EQUAL_ROOTS_WAIT_MS;
     const shouldUseVectors = isNeighbour(id) ? hasWaitedForEqualRoots : isFullMesh();
@@ -290,8 +296,8 @@ export class Reconciler {
   }
 
   /**
-   * Records that the peer is running a session with this node, in which the peer pushes records. This node then starts
-   * its own session only if it lacks too many records for such a push.
+   * Notes that the peer is running a session with this node. That session also pushes records to this node, so this
+   * node starts its own session only if it lacks many records.
    *
    * @param request The peer's request, or null while the records in the request are still being verified.
    */
@@ -454,9 +460,9 @@ export class Reconciler {
   /**
    * Whether this node should restore the tombstones that it has garbage-collected and that the peer still sends.
    *
-   * Normally the peer learns in its own session that they were collected. That fails if the peer's requests do not
-   * reach this node, and the sessions are then stuck. Restoring the tombstones makes the roots equal, after which both
-   * nodes can collect them.
+   * Normally the peer's own session tells it that they were collected. If the peer's requests do not reach this node,
+   * that never happens, and this node's sessions are stuck. Restoring the tombstones makes the roots equal. Both nodes
+   * can then collect them.
    */
   #shouldReviveTombstones(start: SessionStart): boolean {
     const peer = this.#peers.get(start.peer);
@@ -523,9 +529,11 @@ export class Reconciler {
   }
 
   /**
-   * Whether full comparisons with the peer should be frequent (see full-comparison.ts). This applies to one peer in any
-   * case, which is this node's successor. It also applies if only comparisons can show what the peer has, because its
-   * version vector is unknown or this node has no space for its records.
+   * Whether full comparisons with the peer should be frequent. They are frequent in three cases:
+   *
+   * - The peer's version vector is unknown.
+   * - This node has no space for more records.
+   * - The peer is this node's successor. This gives each node at least one peer with frequent comparisons.
    */
   #needsFrequentComparisons(peer: PeerSyncState): boolean {
     return (
@@ -578,8 +586,8 @@ export class Reconciler {
     const isPeerFarBehind = task === 'leave';
     // If this node has requested a comparison, the peer does not know of the difference, and will not start a session.
     const hasRequestedComparison = peer.fullComparison.isRequested(peer.rootsDifferSince ?? step.now);
-    // A catch-up monitor watches whether a peer that is far behind gets its records from other nodes. A peer that
-    // cannot send requests has no means to replace a slow source of records, so it is not monitored.
+    // A catch-up monitor watches whether a peer that is far behind gets its records from other nodes. It is used only
+    // if the peer can send requests, because otherwise the peer cannot switch to a faster source.
     const canPeerSendRequests =
       lung === 'p2p' || step.now - (peer.lastRequestAt ?? -Infinity) < NO_REQUEST_TIMEOUT_MS;
 
@@ -588,8 +596,8 @@ export class Reconciler {
     if (isPeerFarBehind && canPeerSendRequests)
       peer.catchUpMonitor ??= new CatchUpMonitor(peer.exchangedDots.computeMissingOnPeer(replica.vector));
 
-    // The peer has seen the difference for as long as this node has, unless a link has just changed (`isUrgent`). If
-    // the peer has still sent no request, it gets only the short wait of the task `either`.
+    // A peer that is far behind should have sent a request by now. If it has not, this node waits only as long as for
+    // the task `either`. The exception is an urgent session, because the peer may not have seen the difference yet.
     const hasPeerMissedItsTurn = isPeerFarBehind && !canPeerSendRequests && !peer.isUrgent;
     const waitMs = this.#getWaitForPeerMs(peer.id, hasPeerMissedItsTurn ? 'either' : task);
     peer.waitingForPeerSince ??= step.now;
@@ -766,7 +774,10 @@ export class Reconciler {
       : Math.min(peer.backoffMs * 2, maxSessionBackoffMs);
   }
 
-  /** Removes the records that the peer reports as replaced if a signed record proves it, and disputes the others. */
+  /**
+   * Removes the local records that the peer reports as replaced, if a signed record proves the replacement. A record
+   * without such a proof is kept, and is noted as disputed.
+   */
   #pruneReplacedRecords({ start, transfers }: Session): void {
     const disputedRecords = this.pruner.prune(transfers.idsReplacedOnPeer);
 

@@ -1,20 +1,21 @@
 /**
  * Decides when a node that has lost records may take part in the cluster again (ADR 90). Such a node has forgotten
- * writes that it acknowledged and that other members rely on, so it regains its rights in two stages:
+ * writes that it acknowledged, so it regains its rights in two stages:
  *
- * 1. Until the node has the member list, it trusts no peer. It accepts only certificates (the signed records that admit
- *    or revoke members), and admits no other node. The node skips this stage if a current copy of its list has survived
- *    the loss.
- * 2. Until the node has fetched the records of enough members, it does not count for a quorum. It acknowledges no
- *    write, and it refuses conditional writes and writes that wait for other members.
+ * - Stage 1 recovers the member list. Until then, the node trusts no peer and admits no other node. It accepts only
+ *   certificates, which are the signed records that admit or revoke members. The stage is skipped if a current copy of
+ *   the list has survived.
+ * - Stage 2 recovers the records. Until then, the node does not count for a quorum. It acknowledges no write, and it
+ *   refuses conditional writes and writes that wait for other members.
  *
- * A set of members is enough if it overlaps every majority that this node can have been part of. Only intact members
- * count, which means members that have lost no records themselves, or have recovered them. However, once the node has
- * the records of all members, nothing more can be recovered, and the stage ends. Nodes that recover at the same time
- * therefore do not wait for each other.
+ * A member is "intact" if it has lost no records, or has recovered them. A stage ends in either of two cases:
  *
- * In a cluster with an operator (the holder of the key that admits members), a new node goes through the first stage
- * only, because it has never been part of a quorum.
+ * - The node has fetched from enough intact members to overlap every majority that it can have been part of.
+ * - The node has fetched from all members, intact or not. Nothing more can be recovered then. This rule keeps nodes
+ *   that recover at the same time from waiting for each other.
+ *
+ * A cluster may have an operator, who holds the key that admits members. In such a cluster, a new node goes through
+ * stage 1 too. It skips stage 2, because it has never been part of a quorum.
  *
  * @see Liskov and Cowling, "Viewstamped Replication Revisited", 2012, section 4.3
  */
@@ -52,9 +53,7 @@ export interface RecoveryDependencies extends CertificateFetcherDependencies {
   /** The dots (author and sequence number) of the records that this node has refused for now. */
   readonly refusals: { readonly dots: VersionVector };
   readonly isInitialSyncDone: () => boolean;
-  /**
-   * Contacts a member of a large cluster with which this node has no permanent link. Does nothing for other members.
-   */
+  /** Opens a temporary contact with a member, unless this node has a permanent link to that member. */
   readonly invite: (id: NodeId) => void;
 }
 
@@ -75,10 +74,7 @@ interface StageRequirement {
 /** The members whose certificates or records this node has received. */
 type Contributions = ReadonlyMap<NodeId, { readonly isIntact: boolean }>;
 
-/**
- * To invite a member is to open a contact with it. That contact lasts for only a few seconds, so invitations are
- * repeated at this interval.
- */
+/** The contact that `invite` opens lasts only a few seconds, so `invite` is repeated at this interval. */
 const INVITE_INTERVAL_MS = 1_000;
 
 /**
@@ -91,13 +87,13 @@ export function computeRecoveryQuorum(otherMemberCount: number): number {
   return Math.min(otherMemberCount, otherMemberCount - othersInMajority + 1);
 }
 
-/** Whether only a node that counts for a quorum may accept this write. */
+/** Whether this write must be refused while the node does not count for a quorum. */
 export function needsQuorumMember(write: Pick<WriteRequest, 'precondition' | 'acks' | 'shutdown'>): boolean {
   const { precondition, acks, shutdown } = write;
   if (precondition !== null) return true;
 
-  // With `shutdown`, the write is this node's notice that it is stopping. It waits for members only so that it reaches
-  // them before the process ends.
+  // A write with `shutdown` is this node's notice that it is stopping. It needs no quorum. It waits for members only so
+  // that it is delivered before the process ends.
   if (acks === null || shutdown !== undefined) return false;
 
   const waitsForOtherMembers = acks.need !== 1;
@@ -184,15 +180,15 @@ export class Recovery {
     this.#sources.set(id, { isIntact, progress: new FetchProgress(this.#dependencies.replica, records) });
   }
 
+  /** Processes a peer's sync request. In the first stage, this is how a peer without heartbeats is tracked. */
   onRequest(id: NodeId, request: SyncRequest): void {
     const hasSentNoBeacon = !this.#sources.has(id);
     if (!this.#hasMemberList && hasSentNoBeacon) this.#certificateFetcher.onRequest(id, request);
   }
 
   /**
-   * Merges the certificates among the records that a peer sends during the first stage. This is needed in addition to
-   * fetching. A peer of release 2.0 leaves a record out of its responses while it is pushing that record, so a fetch
-   * alone could miss a revocation.
+   * Merges the certificates among the records that a peer pushes during the first stage. Fetching alone could miss a
+   * revocation, because a peer of release 2.0 omits a record from its responses while it is pushing that record.
    */
   onUntrustedRecords(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): void {
     this.#certificateFetcher.mergeCertificates(id, lung, records);
@@ -314,8 +310,8 @@ export class Recovery {
     }
     if (!this.needsRecordsFrom(peer.id)) return;
 
-    // A sync with the peer counts a refused record as fetched, although this node lacks it. The fetched dots must
-    // therefore have nothing in common with the refused dots.
+    // `fetchedVector` also includes records that arrived but that this node refused. The fetch is complete only if it
+    // includes none of those.
     const fetchedVector = source.progress.findFetchedVector(peer);
     const hasAllRecords = fetchedVector !== null && fetchedVector.intersect(refusals.dots).rangeCount === 0;
     if (hasAllRecords) this.#fetchedMembers.set(peer.id, source);
@@ -325,8 +321,8 @@ export class Recovery {
     const requirement =
       this.#plan === null ? this.#getNewcomerRequirement() : this.#getLossRequirement(this.#plan);
 
-    // Any peer could present a list that names no other member. Such a list is therefore never enough for a node that
-    // has the addresses of other nodes.
+    // Any peer could present a list that names no other member. If this node has addresses of other nodes, it therefore
+    // keeps waiting: nothing can satisfy the requirement that is returned below.
     const isUnconfirmable =
       this.#hasOperator && requirement.members.length === 0 && this.#dependencies.step.seedNodeCount > 0;
     if (!isUnconfirmable) return requirement;
@@ -346,23 +342,23 @@ export class Recovery {
     const members = this.#getFormerMembers(null).filter((id) => this.#canContribute(id));
     if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, requiredCount: 1 };
 
-    // The only known member may have been revoked, and may present only its own admission and that of this node. If the
-    // addresses suggest a larger cluster, a second member must therefore supply its list too.
+    // A revoked member could hide the rest of the cluster by presenting only two admissions: its own and this node's.
+    // If the configured addresses suggest a larger cluster, a second member must therefore supply its list too.
     const expectedPeerCount = step.seedNodeCount - roster.removedCount;
     if (members.length === 1 && expectedPeerCount > 1)
       return { members, requiredCount: 2, isIncomplete: true };
 
-    // A new node has forgotten nothing, so it only has to form a majority together with the members that it fetches
-    // from.
+    // A new node has forgotten nothing. It is enough if the node and the members that it fetches from form a majority.
     return { members, requiredCount: Math.floor((members.length + 1) / 2) };
   }
 
   /**
-   * Whether this member's list is enough by itself. That requires that this node was admitted after its start, and one
-   * of two further conditions:
+   * Whether this one member's list is enough to end the first stage. The operator must have admitted this node after
+   * this node started. In addition, one of these conditions must hold:
    *
-   * - The member was the first to deliver that admission. It then also knows all revocations from before the start.
-   * - The member was itself admitted after the start. It has then not been revoked.
+   * - The member was the first to deliver this node's admission. It then also knows all revocations from before this
+   *   node started.
+   * - The member was itself admitted after this node started. It has then not been revoked.
    *
    * Any other member may have been revoked without knowing it.
    */
@@ -385,12 +381,13 @@ export class Recovery {
   }
 
   /**
-   * Estimates the requirement if no record of the former members has survived. The number of configured peer addresses
-   * is then the best estimate of the cluster's size.
+   * Estimates the requirement if the node no longer knows its former members. The number of configured peer addresses
+   * then serves as a lower bound for the number of peers.
    *
-   * Without an operator, this node's own certificates name only the members that it admitted itself, so the full
-   * estimate is used. An operator's certificates name all members, so the estimate is hardly needed. It is still used
-   * up to a count of two, because a single peer may be a revoked member that presents only some of the certificates.
+   * - Without an operator, the bound applies in full. This node's certificates name only the members that it admitted
+   *   itself.
+   * - With an operator, the certificates name all members, so the bound is capped at two. It is not dropped, because a
+   *   single peer may be a revoked member that hides some certificates.
    */
   #estimateMemberListRequirement(): StageRequirement {
     const { step, roster, getCountingMembers } = this.#dependencies;
@@ -417,7 +414,10 @@ export class Recovery {
     return new Map(Array.from(completedPeers.keys(), (id) => [id, { isIntact: true }]));
   }
 
-  /** A member that was removed after the loss does not lower the quorum, because earlier majorities included it. */
+  /**
+   * The quorum is computed from all former members. That includes those removed since, because they were part of
+   * earlier majorities.
+   */
   #getRecordsRequirement(plan: RecoveryPlan): StageRequirement {
     const formerMembers = this.#getFormerMembers(plan);
     const members = formerMembers.filter((id) => this.#canContribute(id));

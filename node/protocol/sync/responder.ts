@@ -1,10 +1,12 @@
 /**
  * The responder's side of anti-entropy, the process by which two nodes compare their states and repair the difference.
- * The protocol core calls `createSyncResponse` for each request from a peer (see messages.ts).
+ * The protocol core calls `createSyncResponse` for each request from a peer (see messages.ts). The responder keeps no
+ * state between requests, and limits the size of each response.
  *
- * The responder keeps no state between requests. It computes each response from its current records, and limits the
- * size of the response. A dot identifies a write by its author and sequence number, and a version vector is a set of
- * dots.
+ * Terms:
+ * - A record is one stored write. A newer write of the same key replaces it.
+ * - A dot identifies a record by its author and sequence number.
+ * - A version vector is the set of dots that a node has seen, stored as ranges.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
@@ -24,12 +26,12 @@ import {
 } from './messages.ts';
 
 /**
- * Creates the response to a request. The caller must already have merged the records that came with the request.
+ * Creates the response to a request. A request may carry records, which the caller must merge into the replica first.
  *
- * @param mergeOutcome The result of that merge. For a push (a direct delivery of new records), it may include the
- *   function `acknowledge`, which signs that the records are stored.
- * @param dotsInFlight The dots of records that one of this node's own requests is delivering to the requester right
- *   now. The response does not send these records again, and omits their dots from its version vector.
+ * @param mergeOutcome The result of that merge. Its optional function `acknowledge` signs a confirmation that the
+ *   records are stored.
+ * @param dotsInFlight The dots of the records that are already on their way to the requester. The response omits these
+ *   records and their dots.
  */
 export function createSyncResponse(
   request: SyncRequest,
@@ -62,10 +64,10 @@ function respondToDelta(
     maxRecords: options.maxRecords,
   });
 
-  // The response has an empty vector if the real vector is too long, or if the page withholds a record that this node
-  // cannot read. In the second case, no other vector would be correct. A vector with the record's dot would imply that
-  // the record has been replaced. A vector without the dot would imply that this node has lost the record permanently
-  // (see stability.ts).
+  // An empty vector tells the requester nothing. It is sent if the real vector is too long, or if the page omits a
+  // record that this node cannot read. Any other vector would then mislead the requester (see stability.ts):
+  // - If it included the record's dot, the requester would conclude that the record has been replaced.
+  // - If it lacked only that dot, the requester would conclude that this node has lost the record permanently.
   const canSendVector = localVector.rangeCount <= options.maxVectorRanges && !page.hasWithheldRecords;
   return {
     type: 'missing',
@@ -119,7 +121,8 @@ function describeSubtree(prefix: string, replica: Replica, options: ResponderOpt
 }
 
 /**
- * Responds with the records whose ids the request lists in `want`, and reports the outcome for those that it brought.
+ * Exchanges records in both directions. The response carries the records whose ids are listed in `request.want`. It
+ * also reports how the records in the request were merged.
  */
 function respondToTransfer(
   request: SyncRequest & { type: 'transfer' },
@@ -130,6 +133,7 @@ function respondToTransfer(
   const requestedRecords = lookUpRecords(request.want, replica);
   const selection = selectRecordsThatFit(requestedRecords, options.maxRecordBytes, options.maxRecords);
 
+  // Only a push, which is a direct delivery of new records, is acknowledged.
   const { acknowledge = () => NOT_ACKNOWLEDGED, ...outcome } = mergeOutcome;
   const pushedRecords = isPush(request) ? request.records : [];
   const acknowledgement = acknowledge(pushedRecords, outcome.refused);
@@ -171,13 +175,13 @@ export function selectRecordsThatFit(
   maxCandidates: number = MAX_RECORDS_PER_MESSAGE,
 ): RecordSelection {
   const records: SignedRecord[] = [];
-  const sizeCounter = new RecordListSizeEstimator();
+  const sizeEstimator = new RecordListSizeEstimator();
   let totalBytes = 0;
   let consumedCount = 0;
   for (const record of candidates) {
     if (consumedCount === maxCandidates) break;
     if (record !== null) {
-      totalBytes += sizeCounter.add(record);
+      totalBytes += sizeEstimator.add(record);
       if (records.length > 0 && totalBytes > maxBytes) break;
       records.push(record);
     }

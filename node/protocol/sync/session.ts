@@ -3,16 +3,19 @@
  * peer, over one lung (one of the node's two transports, libp2p or HTTP). reconciler.ts starts the sessions and sends
  * their requests. The states of both nodes may change while a session runs.
  *
+ * A dot identifies a write by its author and sequence number. A version vector is the set of dots that a node has seen.
+ *
  * The session tries two strategies, and stops as soon as the Merkle roots of the two nodes are equal:
  *
- * 1. The delta (delta.ts) exchanges the records that the version vectors show to be missing. A version vector is the
- *    set of dots that a node has seen, and a dot identifies a write by its author and sequence number. A delta that
- *    fetches most of the state is reported as a snapshot.
- * 2. The descent (descent.ts) compares the two Merkle tries, and transfers.ts then exchanges the differing records. The
- *    descent runs if the delta has changed nothing but the roots still differ.
+ * - The delta (delta.ts) comes first. It exchanges the records that the version vectors show to be missing. A delta
+ *   that fetches most of the state is reported as a snapshot.
+ * - The descent (descent.ts) compares the two Merkle tries, and transfers.ts then exchanges the differing records. The
+ *   descent runs if the delta has changed nothing but the roots still differ.
  *
- * While clients keep writing, the delta always changes something. The reconciler therefore schedules full comparisons,
- * in which the descent runs regardless. A session may end with different roots, so the caller has to compare them.
+ * While clients keep writing, the delta always changes something, so the descent would never run. The reconciler
+ * therefore regularly forces a descent, which is called a full comparison.
+ *
+ * A session may end with different roots, so the caller has to compare them.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { LungName, SyncStrategy } from '../events.ts';
@@ -88,7 +91,7 @@ export class Session {
   #newRecordCount = 0;
   /** The last serial number (position in the local store) when the session began. */
   #serialAtStart = 0;
-  /** The result of the descent, or null unless a descent has finished without skipping any record. */
+  /** The result of the descent. It is set only when a descent finishes without skipping any record. */
   finishedComparison: ComparisonResult | null = null;
   /**
    * The caller sets this if this node's root has changed, and the peer cannot send requests to find that out. Once the
@@ -162,10 +165,8 @@ export class Session {
   }
 
   /**
-   * Call this when this node refuses one of the peer's records.
-   *
-   * After a descent, this node may remove local records that the peer no longer lists. The refused record may be the
-   * replacement of such a record, so this session then removes no local records.
+   * Call this when this node refuses one of the peer's records. The session then removes no local records. Otherwise it
+   * could remove a record that the peer has replaced, although this node has refused the replacement.
    */
   onRecordRefused(): void {
     this.transfers.hasSkippedRecords = true;
@@ -314,8 +315,8 @@ export class Session {
     if (this.#isMassCollecting()) return null;
     if (this.#delta.isExhausted(replica)) return 'vectors_do_not_explain';
 
-    // Without the peer's version vector, the delta has pushed nothing, and has not shown which records the peer has.
-    // Only a full comparison can show that (see stability.ts).
+    // If the peer's version vector is unknown, the delta could not tell which records the peer lacks. Only a full
+    // comparison can then find them.
     const needsFullComparison =
       this.start.fullComparison !== undefined || this.start.exchangedDots.peerVector === null;
     if (needsFullComparison && !this.hasDelegatedRecords(replica)) return 'full_comparison';

@@ -1,18 +1,23 @@
 /**
- * Determines the stable serial for one peer. A serial number is a record's position in the local store, and the peer
- * has every record up to the stable serial. Tombstones (the records of deletes) may be garbage-collected up to the
- * lowest stable serial of all members (ADR 36).
+ * Determines the stable serial for one peer. A serial is a record's position in the local store. The peer has every
+ * record up to the stable serial. Tombstones (the records of deletes) may be garbage-collected up to the lowest stable
+ * serial of all members (ADR 36).
  *
- * Equal Merkle roots show at once that the peer has everything. While clients keep writing, the roots are never equal,
- * and version vectors (the sets of writes that the nodes have seen) are used instead, in two steps:
+ * A serial becomes stable in two steps:
  *
- * 1. The peer has seen everything that this node had at some serial.
- * 2. This node has seen everything that the peer had by then. Without this step, a value that has lost a conflict
- *    against a tombstone could arrive after the tombstone's collection, and would then win.
+ * - Step 1: The peer has seen everything that this node had at that serial.
+ * - Step 2: This node has seen everything that the peer had by then. Otherwise an old value could arrive after its
+ *   tombstone was collected, and the deleted key would come back.
  *
- * A vector with many gaps is too long to send. Three consecutive full comparisons of the Merkle tries then serve the
- * same purpose. The first two comparisons are the two steps. In the second, the peer may list a record and then not
- * send it. The third comparison shows that such a record had been replaced in the meantime, rather than withheld.
+ * There are three ways to show that both steps are complete:
+ *
+ * - The two nodes have equal Merkle roots. This does not happen while clients keep writing.
+ * - The version vectors (the sets of writes that the nodes have seen) show it. This fails if a vector is too long to
+ *   send.
+ * - The nodes compare all their records three times in a row. In a comparison, the peer first lists the ids of its
+ *   records, and then sends those that this node lacks. The first two comparisons are the two steps. A record that is
+ *   listed in the second may never arrive, so a third is needed. If the peer then no longer lists that record, the
+ *   record had been replaced, and nothing is missing.
  *
  * @see Baquero, Almeida, Shoker, "Pure Operation-Based Replicated Data Types", 2017: causal stability
  */
@@ -30,7 +35,7 @@ interface Checkpoint {
   readonly localVector: VersionVector;
   /** The peer's version vector when the first step was completed, or null before that. */
   peerVector: VersionVector | null;
-  /** When the checkpoint was taken or the last session ended, in milliseconds on the monotonic clock. */
+  /** When the checkpoint was taken or the last sync session with the peer ended, in ms on the monotonic clock. */
   waitingSince: number;
 }
 
@@ -59,9 +64,8 @@ export class StabilityTracker {
   }
 
   /**
-   * Whether the checkpoint has waited for so long that an anti-entropy session with the peer is needed. Normally the
-   * version vectors in the heartbeats complete both steps. They cannot do so if a vector has gaps, or is too long for a
-   * heartbeat.
+   * Whether the checkpoint has waited for so long that a sync session with the peer is needed. Normally the version
+   * vectors in the heartbeats complete both steps without a session.
    */
   isOverdue(now: number): boolean {
     return this.#checkpoint !== null && now - this.#checkpoint.waitingSince >= STABILITY_OVERDUE_MS;
@@ -80,18 +84,22 @@ export class StabilityTracker {
     }
 
     const previous = this.#lastComparison;
-    // A record that the peer has listed twice without sending it was withheld rather than replaced.
-    const continuesSeries =
-      previous !== null && ![...previous.undeliveredIds].some((id) => comparison.undeliveredIds.has(id));
+    // A record that the peer has listed twice without sending it was withheld rather than replaced. That ends a series.
+    const previouslyUndeliveredIds = [...(previous?.undeliveredIds ?? [])];
+    const isRecordWithheld = previouslyUndeliveredIds.some((id) => comparison.undeliveredIds.has(id));
+    const continuesSeries = previous !== null && !isRecordWithheld;
 
-    // The third comparison of a series makes the serial of the first one stable.
-    if (continuesSeries) this.#stableSerial = Math.max(this.#stableSerial, previous.previousSerial);
+    if (continuesSeries) {
+      // If this comparison is the third, `previous` is the second, and remembers the serial of the first (otherwise 0).
+      const firstComparisonSerial = previous.previousSerial;
+      this.#stableSerial = Math.max(this.#stableSerial, firstComparisonSerial);
+    }
     this.#lastComparison = { ...comparison, previousSerial: continuesSeries ? previous.serial : 0 };
   }
 
   /** Makes everything up to this node's latest serial stable, because the peer has the same Merkle root. */
   onEqualRoots(lastSerial: number): void {
-    always(lastSerial >= this.#stableSerial, 'no member is taken to have more than is stored here');
+    always(lastSerial >= this.#stableSerial, "a peer's stable serial never exceeds this node's last serial");
     this.#stableSerial = lastSerial;
     this.#lastComparison = null;
     this.#checkpoint = null;
@@ -122,9 +130,9 @@ export class StabilityTracker {
     if (peerVector === null || exchangedDots.computeMissingOnPeer(checkpoint.localVector).dotCount > 0)
       return;
 
-    // The check above assumes that the peer still has the records that this node has pushed to it, but the peer may
-    // have restored a backup since then. So every live record (one that has not been replaced) of the checkpoint must
-    // also be in the peer's own vector.
+    // `computeMissingOnPeer` subtracts both the peer's vector and the records that this node has pushed to the peer.
+    // But the peer may have lost the pushed records by restoring a backup. So every live record (one that has not been
+    // replaced) of the checkpoint must also be in the peer's vector alone.
     const [firstUnseenLiveDot] = replica.iterateLiveDots(checkpoint.localVector.subtract(peerVector), null);
     if (firstUnseenLiveDot !== undefined) return;
 
@@ -134,6 +142,7 @@ export class StabilityTracker {
       checkpoint.peerVector = peerVector.clone();
     if (exchangedDots.computeUnreceived(checkpoint.peerVector, vector).rangeCount > 0) return;
 
+    // `sometimes` only marks a case that the tests should reach.
     sometimes(true, 'tombstones become stable although the roots differ');
     this.#stableSerial = Math.max(this.#stableSerial, checkpoint.serial);
     this.#checkpoint = null;

@@ -1,11 +1,10 @@
 /**
- * Removes the local records that a peer reports as replaced. The peer reports them at the end of an anti-entropy
- * session, in which two nodes compare their states. A value is removed only if a signed record proves that it was
- * replaced (ADR 36, see ../state/replacement-checker.ts).
+ * Removes the local records that a peer reports as superseded after the two nodes have compared their states. A value
+ * is removed only if a signed record proves that it was replaced (ADR 36, see ../state/replacement-checker.ts).
  *
- * A tombstone is the record of a delete. After a mass delete, a peer may garbage-collect very many tombstones and
- * report all of them in one session. The pruner removes tombstones in batches, because each removal takes about 4 KiB
- * of memory until it has been written to disk.
+ * A peer also reports the tombstones (records of deletes) that it has garbage-collected. After a mass delete, there can
+ * be very many of them. The pruner removes tombstones in batches, because each removal takes about 4 KiB of memory
+ * until it has been written to disk.
  */
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';

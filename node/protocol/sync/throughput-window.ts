@@ -42,7 +42,7 @@ export class ThroughputWindow {
     }
   }
 
-  /** Computes the rate over the last `THROUGHPUT_WINDOW_MS`, counting only the records in `relevantDots`. */
+  /** Computes the rate over the last `THROUGHPUT_WINDOW_MS`. A record counts only if its dot is in `relevantDots`. */
   computeBytesPerMs(relevantDots: VersionVector, now: number): number {
     let totalBytes = 0;
     for (const { arrivedAt, dot, sizeBytes } of this.#recentArrivals) {

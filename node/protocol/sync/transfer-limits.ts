@@ -15,7 +15,9 @@ export interface TransferLimits {
   readonly maxPullBytes: number;
   /** How many bytes of records to send in one message. A message may always contain at least one record. */
   readonly maxPushBytes: number;
-  /** Whether a local record may be sent, which requires that it would arrive and that the peer would accept it. */
+  /**
+   * Whether a local record is worth sending. It is not if it could not reach the peer, or if the peer would refuse it.
+   */
   readonly canPush: (record: SignedRecord) => boolean;
   /** The dots (author and sequence number) of the records that this node would refuse. */
   readonly unwantedDots: VersionVector;

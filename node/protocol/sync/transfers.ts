@@ -3,9 +3,8 @@
  * the peer's records and pushes this node's records, as many per request as the limits allow. Each anti-entropy session
  * (session.ts) has one instance.
  *
- * The peer may respond that a pushed record has already been replaced, either by a record that the peer lists or by a
- * tombstone (the record of a delete) that it has garbage-collected. If this node still has the record when the session
- * ends, the reconciler decides whether to remove it.
+ * The peer may respond that a pushed record has already been replaced or deleted. This class only collects the ids of
+ * such records. When the session ends, reconciler.ts decides whether to remove them from this node.
  */
 import type { RecordId } from '../ids.ts';
 import { RecordListSizeEstimator } from '../record-list.ts';
@@ -27,7 +26,7 @@ interface PendingTransfer {
   readonly pushedRecords: readonly SignedRecord[];
 }
 
-/** A request asks for at most this many times as many records as the peer looked up for the previous response. */
+/** The number of requested records grows by at most this factor from one request to the next. */
 const MAX_PULL_GROWTH_FACTOR = 2;
 
 /** The records that a session still has to pull and to push. */
@@ -101,8 +100,8 @@ export class Transfers {
     const selection = selectRecordsThatFit(this.#readPushCandidates(replica), maxBytes);
     const records = selection.records;
 
-    // If every queued record was skipped, none of them may be sent. Clearing the queue avoids an empty request.
-    // `consumedCount` counts the queued records that were either selected or skipped.
+    // `consumedCount` counts the queued records that were either selected or skipped. If all were skipped, the queue is
+    // cleared in order to avoid an empty request.
     const hasSkippedWholeQueue = records.length === 0 && selection.consumedCount === this.#pushQueue.length;
     if (this.hasSkippedRecords && hasSkippedWholeQueue) this.#pushQueue = [];
     if (this.#areQueuesEmpty) return null;
@@ -160,8 +159,8 @@ export class Transfers {
     this.pushedCount += transfer.pushedRecords.length - replacedRecords.length;
     if (refusedCount > 0) this.hasSkippedRecords = true;
 
-    // `#rejections` stops the pushing of records for which the peer has no space. The response gives only the number of
-    // refusals, so the records that need space count as refused only if there are enough refusals for all of them.
+    // A peer that is full refuses every record that needs space. The response gives only the number of refusals, so the
+    // peer is assumed to be full if that number covers all such records. `#rejections` then stops further such pushes.
     const recordsNeedingSpace = transfer.pushedRecords.filter(needsSpace);
     if (refusedCount >= recordsNeedingSpace.length) this.#rejections.add(recordsNeedingSpace);
 

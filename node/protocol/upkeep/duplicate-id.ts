@@ -25,9 +25,12 @@ export class DuplicateIdGuard {
   }
 
   /**
-   * Handles the discovery of a second process with the identity of the member `peer`, which may be this node. Inputs
-   * and events call such a process a `twin`. `instance` identifies that process, and `sinceMs` is since when it has had
-   * the identity. `isOlder` means that it started before this process.
+   * Handles the discovery of a twin, which is a second process with the same identity. The input has these fields:
+   *
+   * - `peer`: The member whose identity is duplicated. It may be this node.
+   * - `instance`: The id of the twin process.
+   * - `sinceMs`: The time since which the twin has had the identity.
+   * - `isOlder`: Whether the twin started before this process.
    */
   onDuplicateDetected({ peer, instance, sinceMs, isOlder }: Input & { readonly type: 'twin' }): void {
     const isOwnIdentity = peer === this.#self;

@@ -1,11 +1,11 @@
 /**
- * Removes values whose time-to-live (TTL) has passed (ADR 59). One node writes a tombstone (the record of a delete)
- * that replaces exactly the expired record. The tombstone is replicated like any other write, so the replicated state
- * never depends on a node's clock.
+ * Removes values whose time-to-live (TTL) has passed (see ADR 59 in docs/adr). To expire a value, one node writes a
+ * tombstone, which is the record of a delete. The tombstone is replicated like any other write, so the nodes agree on
+ * the state even if their clocks differ.
  *
- * The author of a value expires it on time. The other members take turns in the order of their ids, and usually find
- * that the value is already gone. If values are still overdue, each member picks among them at random, so that the
- * members share the backlog instead of all expiring the same values.
+ * Normally the author of a value expires it. In case the author fails to do so, the other members step in one after
+ * another, in the order of their ids. They pick overdue values at random, so that they share a backlog instead of all
+ * expiring the same values.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
@@ -41,8 +41,8 @@ export interface ExpiriesDependencies {
 export class Expiries {
   readonly #dependencies: ExpiriesDependencies;
   /**
-   * Since when this node has been able to expire values, on the monotonic clock. Null if it is unable to, or if no
-   * value has a TTL.
+   * The monotonic time when this node became active, which means that it has values with a TTL and is able to expire
+   * them. Null while it is not active.
    */
   #activeSince: number | null = null;
 
@@ -99,9 +99,9 @@ export class Expiries {
     // mutation point: time-of-expiry
     const nowMs = Math.min(step.wallMs, clusterTimeMs);
 
-    // A value of another author is expired only when it is overdue by this node's delay. The node also waits for that
-    // delay after it becomes active. After a start, many values may be overdue, and all members would otherwise expire
-    // all of them at once. With the cutoff -Infinity, no value is due.
+    // This node expires another author's value only when the value is overdue by `turnDelayMs`. Right after becoming
+    // active, it expires no such values for that long (the cutoff is -Infinity). Otherwise, after a restart of the
+    // cluster, all members would expire the same overdue values at once.
     const turnDelayMs = this.#computeTurn() * EXPIRY_TURN_MS;
     const hasJustBecomeActive = step.now - this.#activeSince < turnDelayMs;
     const cutoffForOtherAuthorsMs = hasJustBecomeActive ? -Infinity : nowMs - turnDelayMs;
@@ -120,6 +120,7 @@ export class Expiries {
       );
 
       const tombstone = replica.expire(deadline, step.wallMs);
+      // A tombstone's `context` identifies the record that it replaces.
       sometimes(
         tombstone !== null && tombstone.context.some(({ author }) => author !== this.#dependencies.self),
         'a node expires the value of another member',

@@ -17,15 +17,15 @@ export interface UpkeepOptions {
   /** How long a peer's report of its clock remains valid. Default 30000 ms. */
   readonly maxClockReportAgeMs: number;
   /**
-   * If the timestamps of the records are ahead of the local clock and no peer confirms that clock, the node trusts the
-   * clock after this long. Default 30000 ms. Running peers have reported their clocks by then, and a node that is alone
-   * accepts writes within a minute.
+   * If stored records have timestamps in the future, the local clock may be wrong, and the node waits for a peer to
+   * confirm it. Without a confirmation, it trusts the clock after this long. Default 30000 ms. Running peers have
+   * reported their clocks by then, and a node that is alone accepts writes within a minute.
    */
   readonly trustUnconfirmedClockAfterMs: number;
   /**
    * How long the node waits after a clock correction before it rewrites its own records that have future timestamps.
-   * Default 5000 ms, because an anti-entropy session takes less than a second, and may be delayed by up to four
-   * seconds.
+   * Default 5000 ms, which leaves time for one anti-entropy session: up to four seconds until it starts, and less than
+   * one second to run.
    */
   readonly timestampRewriteDelayMs: number;
   /**
@@ -39,9 +39,9 @@ export interface UpkeepOptions {
    */
   readonly collectAfterMs: number;
   /**
-   * The length of a collection round. In the first half of a round, a node collects the tombstones that every member
-   * had by the middle of the previous round. Default 4000 ms, because every heartbeat and every long poll arrives
-   * within half of that time.
+   * Tombstones are collected in rounds of this length. In the first half of a round, a node collects the tombstones
+   * that every member had by the middle of the previous round. Default 4000 ms, because members report their state at
+   * least every 2000 ms.
    */
   readonly collectEveryMs: number;
   /**
@@ -71,9 +71,8 @@ export interface UpkeepOptions {
    */
   readonly scrubBytesPerSecond: number;
   /**
-   * How much the scrub reads in one tick at most, apart from finishing the values of the last key. Default 128 KiB, or
-   * 32 values, which is what the rate allows between two ticks of an idle node. Raising it delays heartbeats on a slow
-   * disk.
+   * How much the scrub reads in one tick. It always finishes the current key, so it may read slightly more. Default 128
+   * KiB, which is what the rate allows between two ticks of an idle node. Raising it delays heartbeats on a slow disk.
    */
   readonly maxScrubBytesPerTick: number;
   /**
@@ -139,8 +138,9 @@ export const REFUSAL_RETRY_INTERVAL_MS = 60_000;
 // ── sibling-limiter.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The longest random delay before a node resolves a conflict with too many records. Gossip takes about 20 ms, so most
- * nodes receive another node's resolution first. Raising it makes the key refuse further concurrent records for longer.
+ * The longest random delay before a node resolves a key that has too many concurrent records. The delay keeps the nodes
+ * from all doing so at once, because gossip spreads the first resolution in about 20 ms. Raising it makes the key
+ * refuse further concurrent records for longer.
  */
 export const MAX_RESOLUTION_DELAY_MS = 500;
 /**
@@ -175,7 +175,7 @@ export const SCRUB_KEY_COST_BYTES = 128;
  * turn, which is two ticks of an idle node. Raising it keeps the expired values of an offline author for longer.
  */
 export const EXPIRY_TURN_MS = 1_000;
-/** No node waits for more turns than this, however many members a malicious member invents. An estimate. */
+/** The most turns that a node waits. The limit matters if a malicious member invents many members. An estimate. */
 export const MAX_EXPIRY_TURNS = 16;
 /** How many values are expired in one tick. This took 25 ms on a busy machine. Raising it delays heartbeats. */
 export const MAX_EXPIRIES_PER_TICK = 200;

@@ -1,20 +1,20 @@
 /**
- * Decides whether this node's clock is good enough to timestamp writes. The protocol core refuses writes while it is
- * not. The clock must agree with the clocks of the peers (see `evaluateClock`), and the timestamps that the node issues
- * must not be far ahead of the clock.
+ * Decides whether this node's wall clock is good enough to timestamp writes. If it is not, the node refuses writes.
+ * There are two conditions:
  *
- * Timestamps come from a hybrid logical clock, which normally never goes back. They are therefore ahead if the clocks
- * once ran ahead and were then corrected. Instead of refusing writes until the wall clock has caught up, the node
- * resets its logical clock. It also rewrites its own records that have future timestamps, so that new members accept
- * them. The rewrite happens only after peers have confirmed the clock, and after a delay in which newer records for the
- * same keys can arrive.
+ * - The clock agrees with the clocks of the peers (see `evaluateClock`). The peers then "confirm" the clock.
+ * - The timestamps that the node issues are not far ahead of the clock.
  *
- * In a tie, exactly half of the known clocks are far ahead of this node's clock. The node may then still write, but its
- * clock may be the wrong one. So a tie confirms nothing: the node keeps its future timestamps, and refuses writes that
- * have a time-to-live.
+ * Timestamps come from a logical clock, which follows the wall clock but normally never goes back. If a fast wall clock
+ * is corrected, the logical clock is left in the future. The node then resets the logical clock. It also rewrites its
+ * own records that have future timestamps, so that new members accept them. The rewrite waits until the peers confirm
+ * the clock, and until newer records for the same keys have had time to arrive.
  *
- * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot distinguish these.
- * Reports that peers sent before a jump can therefore confirm the clock, but never count against it.
+ * In a tie, exactly half of the known clocks are far ahead of this node's clock, so either half may be wrong. The node
+ * still accepts writes, except those with a time-to-live. It does not repair future timestamps.
+ *
+ * If the wall clock jumps, the node cannot tell a mistake from a correction or a wake-up from sleep. Reports that peers
+ * sent before the jump can therefore confirm the clock, but never count against it.
  */
 import type { NodeId } from '../ids.ts';
 import type { ClockReport } from '../read-view.ts';
@@ -54,13 +54,16 @@ export class OwnClock {
   readonly #maxSkewMs: number;
   readonly #peerClocks = new Map<NodeId, ClockReading>();
   #verdict: ClockVerdict = { isSane: true, offsetMs: 0 };
-  /** The local wall clock's offset as of its last jump, and the time of the last check. Null before the first check. */
+  /**
+   * The offset is that of the local wall clock after its last jump, and `observedAt` is the time of the last check for
+   * a jump. Null before the first check.
+   */
   #localClock: ClockReading | null = null;
   /** Reports that arrived before this time may have been sent before the last jump. */
   #reportsReliableSince = -Infinity;
   /** The last median of all clocks minus the local monotonic clock, or null if no median has been computed yet. */
   #clusterTimeOffsetMs: number | null = null;
-  /** Since when the timestamps have been ahead of a clock that no peer confirms, or null if they are not ahead. */
+  /** The time at which the timestamps were first found ahead of an unconfirmed clock, or null if they are not ahead. */
   #timestampsAheadSince: number | null = null;
   /** When this node rewrites its own records that have future timestamps, or null if there are none. */
   #rewriteDueAt: number | null = null;
@@ -194,8 +197,8 @@ export class OwnClock {
     const previous = this.#localClock ?? { monotonicOffsetMs: currentOffsetMs, observedAt: now };
 
     const hasOffsetChanged = Math.abs(currentOffsetMs - previous.monotonicOffsetMs) > CLOCK_JUMP_THRESHOLD_MS;
-    // A long pause counts as a jump too. It does not change the offset, because the monotonic clock keeps running while
-    // a process is frozen.
+    // A long pause, such as a frozen process, counts as a jump too. It needs its own check, because both clocks keep
+    // running and their offset stays the same.
     const hasPausedLong = now - previous.observedAt > this.#options.maxClockReportAgeMs;
     if (!hasOffsetChanged && !hasPausedLong) {
       this.#localClock = { monotonicOffsetMs: previous.monotonicOffsetMs, observedAt: now };

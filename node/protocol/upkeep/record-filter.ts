@@ -31,8 +31,8 @@ export interface RecordFilterDependencies {
   /** Whether this node is in contact with the given node, or counts it as a member. */
   readonly isKnownNode: (id: NodeId) => boolean;
   /**
-   * Called when a peer has sent a value that was deleted. The peer evidently lacks the tombstone (the record of the
-   * delete), although this node had already garbage-collected that tombstone.
+   * Called when a peer has sent a value that was deleted, after this node had garbage-collected the tombstone (the
+   * record of the delete). The peer still needs that tombstone.
    */
   readonly onPeerLacksTombstone: (id: NodeId) => void;
 }
@@ -124,8 +124,8 @@ export class RecordFilter {
       }
     }
 
-    // If the sender has sent a deleted value, it still needs the tombstone. If this node had already garbage-collected
-    // that tombstone, the merge has revived it.
+    // If the sender has sent a deleted value, it still needs the tombstone. `Replica.merge` therefore restores
+    // (revives) such a tombstone if it was already garbage-collected.
     const revivedTombstones = this.#replica.replacementChecker.drainRevived();
     if (revivedTombstones.length > 0) this.#dependencies.onPeerLacksTombstone(sender);
     newRecords.push(...revivedTombstones);
@@ -142,16 +142,18 @@ export class RecordFilter {
     const hasSpaceAgain = this.#refusals.lacksSpace && this.#replica.quotas.hasHeadroom();
     if (hasSpaceAgain) this.#refusals.forgetSpaceRefusals();
 
-    // When a retry is due, the refusals get a time far in the future. That expires all of them, except the refusals for
-    // lack of space.
+    // To retry all refused records at once, pretend that it is the far future, when their refusals have expired.
+    // Refusals for lack of space do not expire with time, and are handled above.
     const expiryTimeMs = this.#advanceRetryTimer() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
     const hasExpiredRefusals = this.#refusals.expire(expiryTimeMs);
     return hasExpiredRefusals || hasSpaceAgain;
   }
 
   /**
-   * Returns true once per retry interval, for as long as refusals block the garbage collection of tombstones. The
-   * refused records may no longer exist by then, but only a new request can show that.
+   * Returns whether it is time to request the refused records again.
+   *
+   * Tombstones cannot be garbage-collected while there are refused records. A new request may show that those records
+   * no longer exist, so a retry is due once per interval while the collection is blocked.
    */
   #advanceRetryTimer(): boolean {
     const { now } = this.#step;
@@ -193,8 +195,8 @@ export class RecordFilter {
     lung: LungName,
   ): void {
     if (cause === 'crowded') {
-      // The sibling limiter resolves oversized conflicts. It may not know this key yet, because the conflict may date
-      // from before this node's start. With `stub`, large values are not read from disk.
+      // The sibling limiter resolves oversized conflicts. It does not know about a conflict from before this node's
+      // start. The mode `stub` leaves large values on disk, because only the number of records is needed.
       const liveRecords = this.#replica.getLiveRecords(record.key, 'stub');
       this.siblingLimiter.track(record.key, liveRecords.length);
     }
@@ -208,7 +210,8 @@ export class RecordFilter {
     const liveRecords = this.#replica.getLiveRecords(key, 'stub');
     if (liveRecords.length < 2) return;
 
-    // The tombstone of an expired value is a live record too, but does not count towards a conflict.
+    // Live records are the records that nothing has replaced. Some of them, such as the tombstone of an expired value,
+    // do not count towards a conflict.
     const conflictSize = listCompetingRecords(liveRecords).length;
     const isPowerOfTwo = Number.isInteger(Math.log2(conflictSize));
     const isReportedSize = conflictSize <= MAX_ALWAYS_REPORTED_CONFLICT_SIZE || isPowerOfTwo;

@@ -1,13 +1,12 @@
 /**
- * Remembers the records that this node has refused, because their timestamps are too far ahead of its clock, because
- * their author may not write their key, or because there is no space. record-filter.ts adds the records.
+ * Remembers the records that this node has refused. A record is refused if its timestamp is too far ahead of the node's
+ * clock, if its author may not write its key, or if there is no space. record-filter.ts adds the records.
  *
- * Anti-entropy, which compares the states of two nodes and repairs the difference, does not request these records again
- * until they can be accepted. Otherwise a member with a wrong clock or with more space would send the same megabytes in
- * every session.
+ * When the node synchronises with a peer, it does not request these records again until it can accept them. Otherwise a
+ * peer with a wrong clock, for example, would send the same megabytes every time.
  *
- * Refused records can block the garbage collection of tombstones (the records of deletes). In that case,
- * record-filter.ts periodically forces a retry, by calling `expire` with the time `Number.MAX_SAFE_INTEGER`.
+ * Refused records can block the garbage collection of deleted keys. record-filter.ts then forces a retry, by calling
+ * `expire(Number.MAX_SAFE_INTEGER)`.
  *
  * A dot is a record's author and sequence number, and a `VersionVector` is a set of dots.
  */
@@ -22,9 +21,9 @@ interface Refusal {
   readonly acceptableAtMs: number;
 }
 
-/** The record never becomes acceptable. Only the time that a forced retry passes to `expire` reaches this value. */
+/** The `acceptableAtMs` of a record that is requested again only on a forced retry. */
 const ONLY_ON_FORCED_RETRY = Number.MAX_SAFE_INTEGER;
-/** The record becomes acceptable when there is space. No time reaches this value, not even that of a forced retry. */
+/** The `acceptableAtMs` of a record that waits for free space. It never expires, not even on a forced retry. */
 const WHEN_SPACE_IS_FREE = Infinity;
 
 /** A bounded set of refused records, each with the condition on which it is requested again. */
@@ -65,12 +64,13 @@ export class Refusals {
 
   /** Adds a record for which there is no space. Returns whether the refusal is new. */
   addRecordWithoutSpace(record: SignedRecord): boolean {
-    // Any peer may have this record, so no peer is known to be free of refused records any longer.
+    // Any peer may have this record, so all peers must be checked again.
     this.#peersWithoutRefusedRecords.clear();
     const isNewRefusal = !this.#noSpaceDots.has(record.dot);
 
     const { authorCount, rangeCount } = this.#noSpaceDots;
-    // Once the limit is reached, only authors that already have a dot in the vector (a sequence above 0) are tracked.
+
+    // The size of the vector is limited. A known author (one with a sequence above 0) takes no additional author slot.
     const canTrackAuthor =
       authorCount < MAX_REFUSED_AUTHORS || this.#noSpaceDots.getLastSequence(record.dot.author) > 0;
     if (canTrackAuthor && rangeCount < MAX_REFUSED_RECORDS) {
@@ -88,8 +88,8 @@ export class Refusals {
   }
 
   /**
-   * Records that a comparison of all records has found no refused record on this peer. The mark lasts until the next
-   * record is refused for lack of space.
+   * Notes that this peer has none of the records that were refused for lack of space. The next such refusal clears the
+   * note.
    */
   markPeerFreeOfRefusedRecords(id: NodeId): void {
     if (this.lacksSpace) this.#peersWithoutRefusedRecords.add(id);
@@ -130,11 +130,10 @@ export class Refusals {
   }
 
   /**
-   * Forgets the matching refusals. Their dots are subtracted from `#refusedDots`. Rebuilding that vector would be
-   * simpler, but takes seconds for `MAX_REFUSED_RECORDS` scattered dots, and a malicious member could cause that in
-   * every tick.
+   * Forgets the matching refusals, and subtracts their dots from `#refusedDots`. Do not rebuild that vector instead. A
+   * rebuild can take seconds, and a malicious member could trigger it again and again.
    *
-   * @param releasedDots Further dots to release. This method adds the dots of the matching refusals to that vector.
+   * @param releasedDots Further dots to remove from `#refusedDots`. This method modifies that vector.
    */
   #forgetMatching(shouldForget: (acceptableAtMs: number) => boolean, releasedDots: VersionVector): void {
     const forgottenDots: Dot[] = [];

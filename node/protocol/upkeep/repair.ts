@@ -26,7 +26,7 @@ export interface RepairDependencies {
   readonly listPeerIds: () => Iterable<NodeId>;
 }
 
-/** Fetches damaged values in batches, from one peer after another. */
+/** Fetches lost records in batches, from one peer after another. */
 export class Repair {
   readonly #dependencies: RepairDependencies;
   /** The peers from which the current batch has been requested without success. */
@@ -46,7 +46,10 @@ export class Repair {
     this.#dependencies = dependencies;
   }
 
-  /** How many values are lost, and how many lie behind a damaged page of the store and so cannot be repaired. */
+  /**
+   * The number of lost records, and the number of records that a damaged page of the store makes unreachable. The
+   * latter cannot be repaired.
+   */
   get damagedValueCounts(): ReadView['damagedValues'] {
     const { lostCount, unreachableCount } = this.#dependencies.bodies;
     return { lost: lostCount, unreachable: unreachableCount };
@@ -93,7 +96,7 @@ export class Repair {
   onRequestFinished(): void {
     this.#hasPendingRequest = false;
 
-    // After a repair, other records move up into the batch, so every peer is worth trying again.
+    // Repaired records leave the list, so the batch now contains other records. Every peer is worth trying again.
     const hasRepairedRecords = this.#dependencies.bodies.lostCount < this.#lostCountBeforeRequest;
     if (hasRepairedRecords) this.#triedPeers.clear();
   }

@@ -5,7 +5,7 @@
  * All members should collect a tombstone at the same moment. A member that collected it alone would have a different
  * state, and would fetch the tombstone again from the others. The collection therefore runs in rounds that follow the
  * wall clock. In the middle of a round, each member notes which tombstones every member has. It collects them in the
- * first half of the next round. The delay gives the other members time to learn the same.
+ * first half of the next round. By then, the other members also know that everyone has those tombstones.
  *
  * In a large cluster, a node knows only the states of its neighbours (the few members that it is linked with). It
  * therefore collects tombstones by their age, so that all members still collect them at the same time (ADR 67).
@@ -25,11 +25,11 @@ export interface TombstoneCollectorDependencies {
    */
   readonly members: { listMembersInGracePeriod(): Iterable<NodeId> };
   /**
-   * Returns the member's *stable serial*. A serial number is a position in the local store, and the member has all of
-   * this node's records up to its stable serial.
+   * Returns the member's *stable serial*. The local store numbers its records with increasing serial numbers, and the
+   * member has all of those records up to its stable serial.
    */
   readonly getStableSerial: (id: NodeId) => number;
-  /** Removes a batch of the tombstones that a peer has already collected, and returns whether more are queued. */
+  /** Removes the tombstones that a peer has already collected. `pruneNextBatch` returns whether more are queued. */
   readonly pruner: { pruneNextBatch(): boolean };
   readonly view: {
     /** This node's neighbours in a large cluster, or null in a small cluster. */
@@ -60,7 +60,7 @@ export class TombstoneCollector {
     this.#options = options;
   }
 
-  /** Collects one batch. The core calls this in every tick, and on the `collect` timer while there is a backlog. */
+  /** Collects one batch. The core calls this periodically, and on the `collect` timer while there is a backlog. */
   collect(): void {
     const { step, replica, pruner } = this.#dependencies;
     const { collectEveryMs, collectBatchSize, collectPauseMs } = this.#options;
@@ -73,7 +73,7 @@ export class TombstoneCollector {
     if (hasMoreToPrune) step.setTimer('collect', collectPauseMs);
     if (replica.tombstoneCount === 0) return;
 
-    // Time is counted in half rounds. A second half only notes the stable serial, and a first half collects up to it.
+    // The stable serial is noted in the middle of a round. The first half of the next round collects up to that serial.
     const stableSerial = this.#computeStableSerial();
     const halfRoundIndex = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halfRoundIndex % 2 === 0;

@@ -19,8 +19,8 @@ const MIN_PACKETS = 50;
 const PROBE_ROUNDS = 6;
 
 /**
- * How many standard deviations the number of lost packets may differ from the expected number. A working fault exceeds
- * this limit by chance once in 16,000 checks.
+ * How many standard deviations the number of lost packets may differ from the expected number. A correct loss rate
+ * exceeds this limit by chance once in 16,000 checks.
  */
 const MAX_STANDARD_DEVIATIONS = 4;
 
@@ -45,7 +45,7 @@ export function createLossPlan(spec: LossSpec): RulePlan {
       // An affected connection attempt either succeeds, or loses a packet and gets no response in time.
       return isProbeAffected ? ['open', 'silent'] : null;
     },
-    // The lab also requires that the fault affects ("hits") packets of the system under test, and not only probes.
+    // The fault must also affect packets of the system under test, and not only probes. Each such packet is a "hit".
     traffic: {
       isExpectedBetween: (a, b) => isLinkAffected(a, b) && hasRegularTraffic(spec, a, b),
       countHits: (nodeState) => nodeState.blockedTraffic.packets,
@@ -58,7 +58,7 @@ export function createLossPlan(spec: LossSpec): RulePlan {
 /** Checks that a node has received enough packets, and has dropped about the intended share of them. */
 function checkLossRate(percent: number, nodeState: NodeRuleState): CounterCheck {
   const nodeName = nodeState.node.name;
-  // The table has two rules with counters. The first counts all packets, and the second counts the dropped packets.
+  // The fault has two rules with counters. The first counts all packets, and the second counts the dropped packets.
   const [received = 0, lost = 0] = nodeState.blockedTraffic.packetsByRule;
 
   // The number of lost packets follows a binomial distribution.

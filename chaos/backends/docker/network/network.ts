@@ -38,8 +38,8 @@ export interface NetworkHooks {
 export function createContainerNetwork(rules: NetworkRules, hooks: NetworkHooks): Network {
   const { findUnsupportedReason, measureDelay, endpoints = [] } = hooks;
 
-  // If several replicas serve clients, partitions and delays do not affect the test's connections to these replicas.
-  // The test must still reach each replica to observe how it behaves during the fault.
+  // Partitions and delays spare the test's connections to a node that is one of several servers. The test must still
+  // reach each server to observe how it behaves during the fault.
   const affectedEndpoints = endpoints.filter((endpoint) => !endpoint.isOneOfSeveralServers);
 
   return {
@@ -66,6 +66,7 @@ function findProxyLimitation(spec: FaultSpec, rules: NetworkRules): string | nul
   const needsProxyAtNode = spec.kind === 'latency' || isLinkBetweenNodes;
   if (!needsProxyAtNode) return null;
 
+  // A node can reach all of its own addresses, so passing it as its own peer lists them all.
   const nodeAddresses = rules.runningNodes.flatMap((node) => listReachableAddresses(node, node));
   const usesIPv6 = nodeAddresses.some((address) => isIPv6(address));
   return usesIPv6
@@ -89,6 +90,7 @@ function extendPartitionToEndpoints(
     return isIsolated && coversPort(spec, role) ? blockingCondition : null;
   };
 
+  // This second plan is created only for its `proxyPart`, which tells the proxies which connections to block.
   const endpointPlan = createLinkPlan(plan, selectCondition, endpoints);
   // The proxies perform only a part of the fault. The nftables rules of the original plan do the rest.
   return { ...plan, proxyPart: { ...endpointPlan.proxyPart, isWholeFault: false } };

@@ -97,7 +97,7 @@ export function createLinkPlan(
       // Fewer hits than the minimum do not prove the fault, so they are reported as none.
       getHitCount: () => (hitCount < minHitCount ? 0 : hitCount),
     },
-    // `countHits` counts the packets that firewall rules have affected. Here only the proxy affects the traffic.
+    // `countHits` is meant for packets that firewall rules drop or change. The proxy's hits are counted above instead.
     traffic: { isExpectedBetween: () => true, countHits: () => 0 },
   };
 }

@@ -24,8 +24,8 @@ import { TARGET_TRAFFIC_POLLING } from '../../probe-matrix.ts';
 import type { CounterCheck, RulePlan, TrafficExpectation } from './rule-plan.ts';
 
 /**
- * A proxy counts its hits (how often it has affected the traffic) in the lab's own memory. That count can be polled
- * more often than the kernel's counters.
+ * How a proxy's hits are polled. A hit is one occasion on which the fault has affected traffic. A proxy counts its hits
+ * in the lab's own memory, so it can be polled more often than the kernel's counters.
  */
 const PROXY_HIT_POLLING = { ...TARGET_TRAFFIC_POLLING, everyMs: 20 };
 
@@ -38,11 +38,17 @@ export class RuleFault implements Fault {
   /** Whether proxies perform the whole fault, so that the firewall drops no packets. */
   readonly #isProxyOnly: boolean;
   #checksBeforeInjection: readonly EvidenceCheck[] = [];
-  /** The keys of the counter checks that passed before the lab sent probes. Null until evidence is first collected. */
+  /**
+   * The counter checks that passed without the help of probes, each identified by `getCheckKey`. Null until evidence is
+   * first collected.
+   */
   #keysProvenByTargetTraffic: ReadonlySet<string> | null = null;
   /** The cached result of `#checkTargetTraffic`. Null until evidence is first collected. */
   #targetTrafficChecks: readonly EvidenceCheck[] | null = null;
-  /** The nodes that were running, and not frozen, when the fault was injected. */
+  /**
+   * The nodes that were running, and not frozen, when the fault was injected. The snapshot can tell whether a node has
+   * restarted since, which makes it a new "incarnation".
+   */
   #nodesAtInjection = new IncarnationSnapshot([]);
   /**
    * Removes the fault from the endpoints, which are the local proxies through which a user's test connects to the
@@ -84,9 +90,8 @@ export class RuleFault implements Fault {
 
   /** Collects the evidence that the fault is in effect now. */
   async collectEvidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    // The target's traffic is counted before this method sends any probe, and the result is cached. Otherwise the lab's
-    // own packets would count as the target's traffic. A proxy-only fault without counter checks never causes probes,
-    // so its traffic can be counted again each time.
+    // The lab's probes must not count as the target's traffic. That traffic is therefore counted once, before any probe
+    // is sent, and the result is cached. Counting again is safe only for a fault that never sends probes.
     const canRecountTraffic = this.#isProxyOnly && this.#plan.checkCounters === undefined;
     if (canRecountTraffic) this.#targetTrafficChecks = null;
     this.#targetTrafficChecks ??= await this.#checkTargetTraffic();
@@ -107,8 +112,8 @@ export class RuleFault implements Fault {
     const measurementChecks = await this.#plan.measureEffect?.(this.#rules, nodeStates);
     if (measurementChecks !== undefined) checks.push(...measurementChecks);
 
-    // Nodes may send nothing to an idle port for seconds, and nodes that were down send little. If the counters do not
-    // prove the fault yet, the lab generates traffic itself and reads the counters again.
+    // The target may have sent too little traffic for the counters to prove the fault. In that case, the lab sends
+    // probes and reads the counters again.
     const failedCounterChecks = counterChecks.filter((check) => !check.holds);
     if (failedCounterChecks.length > 0) {
       await this.#generateTrafficFor(failedCounterChecks);
@@ -145,7 +150,7 @@ export class RuleFault implements Fault {
     return createEvidence([removalCheck, ...planChecks, ...probeChecks], this.#lastDroppedTotals);
   }
 
-  /** Checks that the rules are loaded now, and adds what was recorded about them since the injection. */
+  /** Checks that the rules are loaded now. The result also includes the earlier checks of these rules. */
   #checkLoadedRules(nodeStates: readonly NodeRuleState[]): readonly EvidenceCheck[] {
     const checks = [...nodeStates.map(checkRulesOnNode), ...this.#rules.getPastChecks(this.#plan)];
 
@@ -174,8 +179,10 @@ export class RuleFault implements Fault {
   /**
    * Counts how often the fault has affected the target's own traffic so far.
    *
-   * @returns the count if it is positive. The result is `excused` if the target need not show any traffic, because none
-   *   can be expected and counter checks can prove the fault instead. Null means that the caller should keep waiting.
+   * @returns one of three results:
+   * - the count, if it is positive;
+   * - `excused`, if no traffic is expected and the counter checks can prove the fault instead;
+   * - null, if the caller should keep waiting.
    */
   async #countTargetTrafficHits(traffic: TrafficExpectation): Promise<number | 'excused' | null> {
     const proxyHitCount = this.#plan.proxyPart?.getHitCount() ?? 0;

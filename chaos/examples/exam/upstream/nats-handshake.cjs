@@ -3,9 +3,11 @@
 const { createServer } = require('node:net');
 const { connect } = require('nats');
 
-let [connections, closedAt] = [0, 0];
+let connections = 0;
+let closedAt = 0;
 const server = createServer((socket) => {
-  const connection = (connections += 1);
+  connections += 1;
+  const connection = connections;
   if (connection === 3) {
     const ms = Date.now() - closedAt;
     console.log(`the next try came after ${ms} ms`);
@@ -18,4 +20,6 @@ const server = createServer((socket) => {
     if (connection === 1) socket.write('PONG\r\n', () => setTimeout(() => socket.end(), 500));
     else socket.end();
   });
-}).listen(0, '127.0.0.1', () => void connect({ servers: `127.0.0.1:${server.address().port}` }));
+}).listen(0, '127.0.0.1', () => {
+  void connect({ servers: `127.0.0.1:${server.address().port}` });
+});

@@ -65,7 +65,10 @@ void (async () => {
   const schema = `create table if not exists orders (id serial, ref text ${bug('double') ? '' : 'unique'},
     customer text, item text, shipped bool default false, at timestamptz default now())`;
   for (let i = 0; i < 200 && !(await pool.query(schema).catch(log('schema'))); i++) await sleep(300);
-  if (!bug('dual-write')) setInterval(() => void sweep().catch(log('sweep')), 1000);
+  if (!bug('dual-write'))
+    setInterval(() => {
+      void sweep().catch(log('sweep'));
+    }, 1000);
   const server = app.listen(3000);
   if (bug('no-drain')) return;
   process.on('SIGTERM', () => {

@@ -1,8 +1,9 @@
 const { Worker } = require('bullmq');
 const { log, pool, redis } = require('./shared.cjs');
 
-const ship = async ({ data }) =>
-  void (await pool.query('update orders set shipped = true where id = $1', [data.id]));
+const ship = async ({ data }) => {
+  await pool.query('update orders set shipped = true where id = $1', [data.id]);
+};
 new Worker('ship', ship, {
   connection: redis,
   concurrency: 4,

@@ -49,7 +49,7 @@ type AddressOrigin = 'configured' | 'found' | 'told';
 
 type FailedOutcome = Exclude<RequestOutcome, { kind: 'authenticated' | 'aborted' }>;
 
-/** A member's request advertises the member's own address. This is the latest attempt to reach the member there. */
+/** The latest attempt to reach a member at the address that the member advertised in one of its own requests. */
 interface RequesterAttempt {
   readonly url: string;
   /** The monotonic time of the attempt. */
@@ -262,17 +262,16 @@ export class EndpointRegistry {
     const isOtherMember = this.recordResponse(endpoint, outcome);
     if (!isOtherMember) return;
 
-    // A beacon is the summary of its state that a member includes in the response.
+    // The response includes a beacon, which is a summary of the member's state.
     const beacon = readBeacon(outcome, endpoint);
     this.#dependencies.emit({ type: 'peer-seen', peer: outcome.member, rttMs: outcome.rttMs, beacon });
   }
 
   /**
-   * Probes all endpoints of a peer, so that the peer learns of a duplicate identity without waiting for the next poll.
-   * A duplicate identity means that two running processes use the same node key. Each request reports such cases in its
-   * headers.
+   * Probes all endpoints of a peer in order to tell it at once about a duplicate identity (two running processes with
+   * the same node key). The headers of every request report the duplicates that this node knows of.
    *
-   * @param peer A member, or this node's own id to reach the other processes that use this node's identity.
+   * @param peer The id of a member. This node's own id selects the other processes that use this node's identity.
    */
   probePeerSoon(peer: NodeId): void {
     setImmediate(() => {

@@ -66,7 +66,7 @@ export interface MemberRequest {
   readonly body: Uint8Array;
   readonly maxResponseBytes: number;
   /**
-   * How long the member may delay its response while it waits for news. It is 0 unless the request is such a long poll.
+   * For a long poll, how long the member may delay its response while it waits for changes. It is 0 for other requests.
    */
   readonly longPollMs: number;
   /** The time limit of the whole request, including connecting, sending and receiving. */
@@ -125,8 +125,8 @@ interface OuterResponse {
 const TIMEOUT_ABORT_REASON = Symbol('time is up');
 
 /**
- * A socket is stale if the other side had already closed it before the request. Such a request fails within one round
- * trip. If a long poll fails later than this, its socket was not stale, but was closed during the poll.
+ * A reused socket is stale if the other side had closed it before the request was sent. The request then fails almost
+ * at once. A long poll that fails later than this limit was cut off while it was waiting.
  */
 const MAX_STALE_SOCKET_FAILURE_MS = 250;
 
@@ -162,19 +162,18 @@ export class MemberClient {
   /**
    * Sends a request and returns its outcome. The promise never rejects.
    *
-   * A member is stalled if its machine accepts connections but its process does not respond in time. A stalled member
-   * gets only one request at a time, and the timeout doubles with each request. While that request waits, further
-   * requests fail at once.
+   * A member is stalled if its operating system accepts connections, but its process does not respond in time. The
+   * client sends only one request at a time to a stalled member, and further requests fail at once.
    */
   async send(endpoint: Endpoint, request: MemberRequest): Promise<RequestOutcome> {
     const { clock, getHealthMultiplier } = this.#dependencies;
-    // A waiting socket is a connection that the machine has accepted, but on which the member has sent nothing yet.
+    // A socket is waiting if it is connected, but the member has sent nothing on it yet.
     if (endpoint.isStalled && hasWaitingSocket(endpoint)) {
       return { kind: 'failed', reason: 'timeout: an earlier connection is still waiting', wasCutOff: false };
     }
 
     const startedAtMs = clock.getMonotonicMs();
-    // `backoffMs` is the minimum time for the response. It grows while the member is slow.
+    // `backoffMs` extends the timeout for a member that was slow to respond to the previous request.
     const timeoutMs = Math.max(request.timeoutMs, request.longPollMs + endpoint.backoffMs);
     // The timeout's callback sets this flag. It must look at the sockets before the abort closes them.
     let isStalled = false;
@@ -186,7 +185,7 @@ export class MemberClient {
     const outcome = await this.#sendWithRetries(endpoint, request).finally(cancelTimeout);
     if (outcome.kind === 'aborted') return outcome;
 
-    // If the remote machine is reachable, the next request allows more time than this request took.
+    // If the member's machine is reachable, the next request may wait twice as long as this one did, up to a limit.
     const isMachineReachable = isStalled || outcome.kind === 'authenticated';
     if (isMachineReachable) {
       const elapsedMs = clock.getMonotonicMs() - startedAtMs;
@@ -227,7 +226,7 @@ export class MemberClient {
   /** Opens a session if necessary, sends the encrypted request, and decrypts the response. */
   async #sendOnce(endpoint: Endpoint, request: MemberRequest): Promise<AttemptOutcome> {
     const { clock, getKeys } = this.#dependencies;
-    // `own.psk` is the pre-shared key, a secret of the cluster, that this node currently uses for its handshakes.
+    // `own.psk` is the cluster's pre-shared key, which this node currently uses for its handshakes.
     const hasUsableSession = endpoint.session?.isUsable(getKeys().own.psk, clock.getMonotonicMs()) ?? false;
     if (!hasUsableSession) {
       const handshakeFailure = await this.#openSession(endpoint, request);
@@ -317,9 +316,8 @@ export class MemberClient {
     const { clock } = this.#dependencies;
     const startedAtMs = clock.getMonotonicMs();
 
-    // Normally, `proxy: false` is passed, so that axios ignores the proxy variables of the environment. For an http://
-    // URL, however, that option would also bypass the proxy that is configured in the endpoint's agent. The option is
-    // therefore omitted if such a URL needs a proxy.
+    // `proxy: false` makes axios ignore environment variables such as HTTP_PROXY. For an http:// URL, it would also
+    // bypass the endpoint's own proxy, so the option is left out in that case.
     const usesPlainHttpProxy = endpoint.isProxied && endpoint.url.startsWith('http:');
     const proxyOption = usesPlainHttpProxy ? {} : { proxy: false as const };
 
@@ -442,8 +440,8 @@ export function parseJson(body: Uint8Array): unknown {
 }
 
 /**
- * The fields of a failed request's error. The error is inspected by its fields and not with `instanceof`, because the
- * errors of Node.js may come from another JavaScript realm.
+ * The fields of a failed request's error. `instanceof` cannot be used on the error, because it fails for errors from
+ * another JavaScript realm, such as a `vm` context.
  */
 interface RequestErrorFields {
   readonly code?: unknown;

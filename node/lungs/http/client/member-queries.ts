@@ -13,7 +13,7 @@ import { MAX_GET_RESPONSE_BYTES } from '../options.ts';
 import { isLoopbackHost } from './proxies.ts';
 import { isLoopbackUrl, type Endpoint } from './endpoint.ts';
 
-/** A response that a member has provably sent to this very request. */
+/** A response that is verified to come from a member and to belong to the request that this node sent. */
 export type AuthenticatedResponse = Extract<RequestOutcome, { kind: 'authenticated' }>;
 
 /** A member and its base URL, as another member has reported them. */
@@ -53,8 +53,8 @@ export function createGetRequest(
 /**
  * Converts a response of the state route to a beacon, which is the summary of a member's state.
  *
- * @param endpoint What this node knows about the member's URL. The member's record count is stored there, because a
- *   later response with status 304 may omit the count.
+ * It also saves the member's record count in `endpoint`, because a later response with status 304 may omit the count.
+ *
  * @param expectedRoot The Merkle root that the request sent in If-None-Match, if any.
  * @returns Null unless the response has status 200 and contains a root, or confirms `expectedRoot` with status 304.
  */
@@ -104,7 +104,7 @@ function createBeacon(root: Digest, recordCount: number, response: Authenticated
     // An HTTP response does not reveal whether the member monitors this node (`isWatching`) or is idle (`isResting`).
     isWatching: false,
     isResting: false,
-    // These are other flags, which describe the member's store.
+    // `response.flags` describes the member's store. It does not contain the two fields above.
     ...response.flags,
     vector: null,
   };

@@ -49,8 +49,8 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
         );
       }
 
-      // An abort makes `once` below stop listening, and the socket emits its error only after that. Without this
-      // listener, that error would be unhandled.
+      // After an abort, `once` below removes its error listener before the socket emits its error. This listener keeps
+      // that error from being unhandled.
       socket.on('error', () => undefined);
       await once(socket, 'secureConnect', { signal: abortController.signal });
       return socket;

@@ -29,12 +29,12 @@ export const SESSION_ID_BYTES = 16;
 export const REQUEST_NUMBER_BYTES = 4;
 
 /**
- * A session is replaced at this age, so an attacker who steals the keys of a process can decrypt only the traffic of
- * this period. The value is an estimate, and a new handshake is cheap.
+ * A session is replaced at this age, which limits how much traffic a stolen session key can decrypt. A new handshake is
+ * cheap.
  */
 export const SESSION_LIFETIME_MS = 600_000;
 
-/** The server must be able to store the request number plus one in 32 bits. */
+/** To detect replays, the server stores each `requestNumber + 1` in 32 bits. This is the highest number that fits. */
 const MAX_REQUEST_NUMBER = 2 ** 32 - 2;
 
 /** The body of one HTTP request, together with the function that decrypts its response. */

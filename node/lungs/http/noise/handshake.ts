@@ -149,7 +149,7 @@ function respondWithKey(
   psk: Uint8Array,
   message1: Uint8Array,
 ): HandshakeResponder | null {
-  // With this curve object, the library always generates the same ephemeral key.
+  // The library generates its ephemeral key through `curve`. A fixed secret makes it generate the same key each time.
   const ephemeralSecret = randomBytes(X25519_KEY_BYTES);
   const curve = {
     ...x25519,

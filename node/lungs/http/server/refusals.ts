@@ -1,7 +1,6 @@
 /**
- * Lists the reasons for which the handlers in this folder refuse a request that claims to come from another member of
- * the cluster, and sends the error responses. The responses have the same format (RFC 9457) as all other errors of the
- * API.
+ * Defines and sends the error responses with which a node refuses a request from another node. They have the same
+ * format (RFC 9457) as all other errors of the API.
  */
 import type { Response } from 'express';
 import { HttpProblem, type ProblemSlug } from '../../../errors.ts';

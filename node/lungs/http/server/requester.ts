@@ -2,8 +2,8 @@
  * Attaches the authenticated sender of a request to the Express response, so that later handlers know which member of
  * the cluster they are serving. noise-middleware.ts sets the value.
  *
- * The value is stored in a property of the response. A WeakMap would keep every response, at 10 KB each, in memory
- * until the next full garbage collection.
+ * The value is stored in a property of the response, because that needs less memory than a WeakMap. With a WeakMap,
+ * each finished response (10 KB) would be freed only by a full garbage collection.
  */
 import type { Response } from 'express';
 import type { NodeId } from '../../../protocol/ids.ts';

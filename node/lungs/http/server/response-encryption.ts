@@ -19,11 +19,11 @@ import { encryptMessage } from '../noise/message.ts';
 export interface ResponseEncryptionDependencies {
   readonly clock: Clock;
   /**
-   * Returns the number of records in this node's state, which is sent in every response of the state route. If the
-   * function is omitted, members use the field `state_size` of the response instead.
+   * Returns the number of records in this node's state. It is sent in a header whenever a member reads that state. If
+   * the function is omitted, so is the header.
    */
   readonly getRecordCount?: () => number;
-  /** Returns the flags that are sent together with the number of records. By default no flag is set. */
+  /** Returns the flags that are appended to the number of records in the same header. By default no flag is set. */
   readonly getStateFlags?: () => StateFlags;
   /** Detects other processes that use this node's identity. If it is omitted, there is no such detection. */
   readonly duplicateIdDetector?: DuplicateIdDetector;
@@ -84,9 +84,8 @@ export function enableResponseEncryption(
 
     setOuterStatusAndHeaders(response, ciphertext.length);
 
-    // The middleware has replaced the method and the URL with those of the decrypted request. The outer values, which
-    // are the same for every encrypted request, are restored here. The server later inspects them to see whether the
-    // connection belongs to a member.
+    // Restore the method and the URL of the outer request, which the middleware has replaced with the decrypted ones.
+    // The server later recognises a member's connection by these two values.
     request.method = 'POST';
     request.url = SYNC_PATH;
     return originalEnd(ciphertext);

@@ -20,7 +20,10 @@ interface ExchangeResponse {
   readonly onSent: () => void;
 }
 
-/** Creates the handler of the route. Mount it after the Noise middleware. Other requests pass through unchanged. */
+/**
+ * Creates the handler of the route. Mount it after the middleware of noise-middleware.ts. Requests for other routes
+ * pass through unchanged.
+ */
 export function createSyncRoute(
   dependencies: Pick<MemberRoutesDependencies, 'clock' | 'sink'>,
   options: Partial<SyncRouteOptions> = {},

@@ -57,8 +57,8 @@ export function forwardToMesh(gossip: GossipSub, { id, from }: ReceivedGossipMes
 }
 
 /**
- * Forwards a message to exactly the given peers, which a large cluster needs (see ADR 67). gossipsub can forward only
- * to its mesh, so these peers replace the mesh for the duration of the call.
+ * Forwards a message to exactly the given peers. gossipsub can forward only to its mesh, so these peers replace the
+ * mesh for the duration of the call. ADR 67 explains why large clusters need this.
  */
 export function forwardToPeers(
   gossip: GossipSub,

@@ -12,8 +12,8 @@ import { withFewerWindowUpdates } from './packet-cost.ts';
 import type { MuxerFactoryProvider, Muxer, SecuredConnection } from '../libp2p/types.ts';
 
 /**
- * The receive window of a stream, which equals yamux's initial window. yamux would enlarge the window only after a
- * ping, and this node sends no pings.
+ * The receive window of a stream, which is how many bytes a peer may send before this node grants more. It stays at
+ * yamux's initial size, because yamux enlarges it only after a ping, and this node sends no pings.
  */
 export const STREAM_WINDOW_BYTES = 262_144;
 
@@ -25,7 +25,7 @@ export const MAX_INBOUND_STREAMS = 256;
 
 const FRAME_HEADER_BYTES = 12;
 
-/** The flag of a frame that opens a stream. A ping has the same flag, and so counts as much as a new stream. */
+/** The flag of a frame that opens a stream. A ping has the same flag, so the rate limit counts it as a new stream. */
 const SYN_FLAG = 1;
 
 /**
@@ -45,9 +45,9 @@ const MAX_WAITING_BYTES = 32 * 1_048_576;
 const MAX_UNREAD_BYTES = 32 * 1_048_576;
 
 /**
- * The time that `ReadThrottle` charges for one frame, which allows 20,000 frames per second. The rate is an estimate,
- * based on the fact that sending a group of records takes only a few frames. A lower cost lets a flood of frames take
- * more of the main thread.
+ * `ReadThrottle` limits a peer's rate by assigning a cost in time to each frame. This cost allows 20,000 frames per
+ * second, which is an estimate: sending a group of records takes only a few frames. A lower cost lets a flood of frames
+ * take more of the main thread.
  */
 const FRAME_COST_MS = 0.05;
 
@@ -95,9 +95,9 @@ export function withMuxerLimits(createFactory: MuxerFactoryProvider, clock: Cloc
 /**
  * Aborts the connection when too many frames or bytes are waiting to be sent.
  *
- * yamux responds to pings, data and new streams even while the socket is full. Those responses wait in the buffer of
- * Noise, the encryption layer. Whenever the socket has taken a chunk, Noise passes its whole buffer on as one new
- * chunk. The lower layers therefore hold only a few chunks.
+ * yamux responds to pings, data and new streams even while the socket is full. Those responses pile up in the write
+ * buffer of `connection`, which is the encryption layer. The layers below it hold only a few chunks, so only this
+ * buffer needs a limit.
  */
 function limitSendBacklog(connection: SecuredConnection): void {
   const send = connection.send.bind(connection);
@@ -167,11 +167,11 @@ function guardStreams(muxer: YamuxMuxer, listProtocols: () => readonly string[])
 
 /**
  * Limits the rate of yamux frames and new streams on one connection. libp2p handles these before the node sees a
- * message, so the node's fair scheduler (see ADR 43) does not account for their cost.
+ * message, so the node's own limits on messages do not cover them (see ADR 43).
  *
  * Each frame and each new stream is charged a fixed amount of time. When the charged time runs too far ahead of the
  * clock, the throttle stops reading from the socket until the clock has caught up. The throttle never drops data or
- * closes the connection, because the backlog of an honest peer after a frozen process looks like a flood.
+ * closes the connection, because an honest peer can also send a large backlog, for example after a process was frozen.
  */
 class ReadThrottle {
   readonly #connection: SecuredConnection;

@@ -34,7 +34,7 @@ export interface MuxedStream extends Stream {
 }
 
 /**
- * Refuses a peer that did not choose a muxer during the encryption (Noise) handshake.
+ * Refuses a peer that did not choose a muxer early, that is, during the encryption (Noise) handshake.
  *
  * @throws FrameError if the handshake named no muxer
  */
@@ -98,11 +98,11 @@ function parseFirstMessage(bytes: Buffer): { readonly text: string; readonly res
   const isTwoBytePrefix = firstByte >= CONTINUATION_BIT;
   if (isTwoBytePrefix && secondByte >= CONTINUATION_BIT) throw new FrameError('a length prefix is too long');
 
-  const prefixBytes = isTwoBytePrefix ? 2 : 1;
+  const prefixLength = isTwoBytePrefix ? 2 : 1;
   // The first byte holds the low digit of the length, and the second byte holds the high digit.
-  const messageBytes = isTwoBytePrefix ? firstByte - CONTINUATION_BIT + secondByte * VARINT_BASE : firstByte;
-  const end = prefixBytes + messageBytes;
+  const messageLength = isTwoBytePrefix ? firstByte - CONTINUATION_BIT + secondByte * VARINT_BASE : firstByte;
+  const end = prefixLength + messageLength;
   if (bytes.length < end) return null;
 
-  return { text: bytes.toString('utf8', prefixBytes, end), rest: bytes.subarray(end) };
+  return { text: bytes.toString('utf8', prefixLength, end), rest: bytes.subarray(end) };
 }

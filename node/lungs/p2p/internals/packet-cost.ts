@@ -4,7 +4,10 @@
  * version of a library changes those fields.
  */
 
-/** The private members of a yamux stream that its window updates depend on. */
+/**
+ * The private members of a yamux stream that control its window updates. The receive window limits how many bytes the
+ * other side may send, and a window update permits it to send more.
+ */
 interface YamuxStreamInternals {
   readonly state: number;
   /** The full size of the receive window, in bytes. */
@@ -24,9 +27,8 @@ const ESTABLISHED_STATE = 3;
 const MIN_FREE_WINDOW_FRACTION = 0.75;
 
 /**
- * Patches a stream so that it sends a window update, which permits the other side to send more bytes, only after a
- * quarter of its receive window has been used. By default, yamux sends an update for every data frame, however small,
- * which doubles the number of packets.
+ * Patches a stream so that it sends a window update only after a quarter of its receive window has been used. By
+ * default, yamux sends an update for every data frame, however small, which doubles the number of packets.
  *
  * @see @chainsafe/libp2p-yamux, `stream.ts`: `handleData`
  */
@@ -60,7 +62,7 @@ interface ByteList {
 export function readLengthsWithoutThrowing(connection: object): void {
   const { decoder } = connection as { readonly decoder: { lengthDecoder: (bytes: ByteList) => number } };
   decoder.lengthDecoder = (bytes) => {
-    // While the length is incomplete, any positive result makes the decoder wait for more bytes.
+    // The length has not fully arrived. Returning any positive number makes the decoder wait for more bytes.
     if (bytes.byteLength < LENGTH_PREFIX_BYTES) return 1;
 
     const highByte = bytes.get(0);

@@ -16,8 +16,10 @@ const KEY_BYTES = 32;
 const TAG_BYTES = 16;
 
 /**
- * An argument may be a list of buffers (`Uint8ArrayList`), which `subarray()` joins into one buffer. The `null`
- * arguments for libsodium stand for its parameter `nsec`, which this cipher does not use.
+ * The primitives that libp2p's Noise implementation calls.
+ *
+ * libp2p may pass data as a list of buffers (`Uint8ArrayList`), so `subarray()` is used to join it into one buffer.
+ * Each `null` below fills libsodium's unused parameter `nsec`.
  */
 export const noiseCrypto: ICryptoInterface = {
   hashSHA256: (data) => hash('sha256', data.subarray(), 'buffer'),

@@ -55,7 +55,7 @@ const MESSAGE_ID_BYTES = 32;
  */
 const PRUNE_BACKOFF_MS = 1000;
 
-/** An overloaded node lengthens its own timeouts. libp2p's fixed timeouts leave room for that with this factor. */
+/** libp2p's timeouts are this many times the node's own, because the node lengthens its own when it is overloaded. */
 const OVERLOAD_TIMEOUT_FACTOR = 5;
 
 /**

@@ -11,9 +11,8 @@
  *   connection that was dialled by the node with the smaller id is kept.
  * - Otherwise, if this node dialled the new connection, it has only found another address of a connected peer. The new
  *   connection is refused.
- * - Otherwise the peer dialled. Members of the cluster dial only when they have no connection, so the peer must have
- *   lost the existing connection. The new connection replaces it, unless data arrived from the peer very recently or
- *   during the new handshake.
+ * - Otherwise the peer dialled, usually because it has lost the existing connection. The new connection replaces the
+ *   existing one, unless data arrived from the peer very recently or during the new handshake.
  *
  * The gate also reports peers that fail the handshake, such as nodes that do not have the cluster key.
  */

@@ -1,14 +1,14 @@
 /**
- * Limits how many inbound libp2p connections run their handshake at the same time. Twenty handshakes in one turn of the
- * event loop would delay heartbeats and HTTP requests, and all twenty would finish too late.
+ * Limits how many inbound libp2p connections run their handshake at the same time. Many simultaneous handshakes would
+ * delay heartbeats and HTTP requests, and would all finish too late.
  *
- * A connection waits until one of a limited number of slots is free. This node sends its first bytes (a nonce for the
- * encryption) before that wait, so the dialling peer knows that this node is alive and keeps waiting.
+ * A connection waits until one of a limited number of slots is free. The dialling peer keeps waiting too, because this
+ * node has already sent it some bytes by then.
  *
- * An unauthenticated client must not be able to block the slots. A slot is therefore released after a timeout, even if
- * its handshake has not ended. In addition, a connection gets no slot until it has sent its greeting (see
- * private-network/greeting.ts), which a real peer does at once. A connection that has sent nothing yet is called
- * silent. When there are too many silent connections, old ones are closed.
+ * Three rules prevent an unauthenticated client from blocking the slots:
+ * - A slot is released after a timeout, even if its handshake has not ended.
+ * - A connection gets no slot until it has sent data, which a real peer does at once. Until then it is called silent.
+ * - When there are too many silent connections, old ones are closed.
  */
 import type { Clock } from '../../../ports.ts';
 

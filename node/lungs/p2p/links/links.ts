@@ -9,10 +9,9 @@
  * If a peer takes too long to become linked, or loses its gossip stream, its connection is aborted so that a new
  * connection is dialled. Gossipsub would not reopen a stream on the old connection.
  *
- * Gossip typically fails when a peer briefly has two connections, and one of them closes. Gossipsub may have had its
- * stream on the closed connection. Or it may learn of the close only after the new connection has opened, and then
- * forget both connections. Waiting does not help in these cases, so the timeout is short at first. The timeout grows
- * with each failed connection, because the peer's machine may merely be overloaded.
+ * The timeout is short at first, because waiting rarely helps. The usual cause is that the peer briefly had two
+ * connections, and gossipsub lost track of the peer when one of them closed. The timeout grows with each failed
+ * connection, because the peer's machine may merely be overloaded.
  *
  * The other files in this folder limit handshakes (handshake-limiter.ts), admit connections (connection-gate.ts) and
  * record when peers were last seen (last-seen-tracker.ts).
@@ -41,8 +40,8 @@ export interface LinksDependencies {
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
   readonly getHealthMultiplier: HealthMultiplierSource;
   /**
-   * Returns whether the cluster's operator has revoked the peer or never admitted it. The connection gate checks this
-   * too, but the operator may revoke a peer after it has connected and before it is linked.
+   * Returns whether the cluster's operator has revoked the peer or never admitted it. This was already checked when the
+   * peer connected, but the operator may have revoked the peer since.
    */
   readonly isNonMember?: (peer: NodeId) => boolean;
 }
@@ -215,7 +214,7 @@ export class Links {
     state.mtuProbes.delete(connection);
 
     if (state.connections.size > 0) {
-      // The wait starts again, because gossipsub must reopen its streams if they were on the closed connection.
+      // The wait starts again, because gossip may have been starting on the connection that has closed.
       state.waitStartedAtMs = this.#dependencies.clock.getMonotonicMs();
       return;
     }

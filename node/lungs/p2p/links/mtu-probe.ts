@@ -26,7 +26,7 @@ const PROTOCOL = { id: '/aethel/passage/1.0.0', maxRequestBytes: PROBE_BYTES, ma
 /** The time limit of the responding side. The requesting side has its own timeout in links.ts. */
 const RESPONSE_TIMEOUT_MS = 10_000;
 
-/** The log warns after this many consecutive failures, because a single failure may be a momentary packet loss. */
+/** A warning is logged after this many consecutive failures. A single failure may be a momentary packet loss. */
 const FAILURES_BEFORE_WARNING = 2;
 
 /** Registers the handler that responds to the probes of other nodes. Call this function before libp2p starts. */
@@ -42,10 +42,9 @@ export async function probeMtu(connection: Connection): Promise<void> {
 }
 
 /**
- * Logs one warning for each series of failed probes, and one message when the series has ended.
+ * Logs a warning when probes of a peer keep failing, and a message when they pass again.
  *
- * @param failureCount the number of consecutive connections on which large messages did not pass, or 0 if they pass
- *   again
+ * @param failureCount The number of consecutive failed probes. It is 0 when a probe has passed after earlier failures.
  */
 export function logMtuFailures(logger: Logger, peer: NodeId, failureCount: number): void {
   const fields = { tag: 'LATTICE_P2P', peer };

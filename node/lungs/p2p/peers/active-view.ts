@@ -31,8 +31,7 @@ export interface ActiveViewComponents {
 }
 
 /**
- * The interval between checks of the connections. A connection is closed when two consecutive checks find it to be
- * surplus. By then the heartbeats on that connection have slowed down.
+ * The interval between checks of the connections. A connection is closed when two consecutive checks find it surplus.
  */
 const CHECK_INTERVAL_MS = 2_500;
 
@@ -43,8 +42,8 @@ const CHECK_INTERVAL_MS = 2_500;
 const MIN_LINKS = 3;
 
 /**
- * A node with enough links dials an unidentified address (one whose member is unknown) only once in this many checks.
- * The value is an estimate, and amounts to once a minute.
+ * To explore is to dial an address without knowing which member is behind it. A node with enough links explores only
+ * once in this many checks, which is once a minute. The value is an estimate.
  */
 const CHECKS_PER_EXPLORATION = 24;
 
@@ -136,8 +135,8 @@ export class ActiveView {
   }
 
   /**
-   * If the address of some member of the view is unknown, dials one unidentified or configured address in search of
-   * that member. This is a fallback for addresses that the HTTP transport has not supplied.
+   * If the address of some member of the view is unknown, dials one more address in the hope of finding that member
+   * there. This is only a fallback, because the HTTP transport normally supplies the addresses.
    */
   #exploreAddresses({ links, addressBook, dialer }: ActiveViewComponents, view: readonly NodeId[]): void {
     const peersWithAddress = addressBook.listLocatedPeers();

@@ -7,9 +7,9 @@
  * An address does not identify a member. An unknown node, a member with a new identity or this node itself may respond
  * there. Each successful dial therefore reports who responded, and this node's own addresses are dropped permanently.
  *
- * A report about an address is called a claim, and whoever made the report is its source. A malicious member may
- * falsely claim that an address belongs to a node that needs no dial, in order to hide the real node there. The address
- * book therefore schedules verification dials, which ignore the claims:
+ * A report about an address is called a claim, and whoever made the report is its source. Claims may be false. For
+ * example, a malicious member may claim that B's address belongs to C. If C is already connected, nobody dials that
+ * address, and B is never found. The address book therefore schedules verification dials, which ignore the claims:
  *
  * - A configured address gets verification dials until a member responds there.
  * - An address that is added without a member's id gets a few verification dials each time it is added.
@@ -50,7 +50,7 @@ export interface Address {
 export interface DueAddress extends Address {
   /** The time within which the dial must get a response. */
   readonly timeoutMs: number;
-  /** The minimum time to wait once the remote machine has accepted the TCP connection. */
+  /** Once the remote machine has accepted the TCP connection, the dial waits at least this long for a response. */
   readonly backoffMs: number;
 }
 
@@ -113,7 +113,7 @@ interface Entry {
   failureCount: number;
   /** How many of those failed dials timed out. */
   timeoutCount: number;
-  /** The minimum time to wait once the remote machine has accepted the TCP connection. */
+  /** The `DueAddress.backoffMs` of the next dial. */
   backoffMs: number;
   /** The dial timeout that was long enough for the last response, or null if the endpoint has never responded. */
   sufficientTimeoutMs: number | null;
@@ -146,8 +146,8 @@ const RESPONSE_TIME_MARGIN = 1.5;
 const MAX_TIMEOUTS_BEFORE_ESCALATION = 600;
 
 /**
- * The number of dials that are spent on an unconfirmed claim. Successive dials use longer timeouts, and three dials try
- * each timeout except the longest.
+ * The number of dials that are spent on an unconfirmed claim. Each of them uses the next timeout in `dialTimeoutsMs`,
+ * so a slow endpoint is found too.
  */
 const MAX_UNCONFIRMED_DIALS = 3;
 
@@ -250,7 +250,8 @@ export class AddressBook {
       if (existing.peer === null || !this.#isWanted(existing.peer)) {
         existing.peer = claimedPeer;
       } else if (existing.text === parsed.endpoint) {
-        // The entry keeps its wanted owner, and a few dials test the claim. That needs an address without a peer id.
+        // The stored address has no peer id, so any member can respond to it. The entry keeps its wanted owner, and a
+        // few dials test the claim.
         claim.remainingDials = MAX_UNCONFIRMED_DIALS;
       }
       return 'known';
@@ -614,6 +615,7 @@ export class AddressBook {
     isConnected: ConnectionPredicate,
     healthMultiplier: number,
   ): DueAddress {
+    // If the dial only verifies claims, the pause before the next such dial doubles each time.
     const isThrottledVerification =
       hasThrottledVerifications(entry) && !this.#mayHostMissingPeer(entry, isConnected);
     if (isThrottledVerification) {
@@ -729,7 +731,7 @@ export class AddressBook {
    */
   #tryEvictEntry(newOrigin: AddressOrigin, newSource: Source): boolean {
     const removableEntries = [...this.#entries.values()].filter(isRemovable);
-    // Undefined means that the new address need not compete. Null would be a source.
+    // Only a `told` address has to compete for room. Any other address always replaces an entry.
     const competingSource = newOrigin === 'told' ? newSource : undefined;
     const entryToEvict = findEntryToEvict(removableEntries, competingSource);
     if (entryToEvict === undefined) return false;

@@ -1,9 +1,9 @@
 /**
  * Decides which of two nodes dials first when both are overloaded. If both dialled at once, they would pay for two
- * handshakes and keep only one connection. The address book uses this decision to delay its dials.
+ * handshakes and keep only one connection.
  *
- * Each node knows both addresses, because it dials one and listens on the other. A hash of the two addresses decides,
- * so every node dials half of the other nodes and waits for the other half.
+ * Both nodes compute the same hash from their two addresses, and the hash decides. Every node thus dials about half of
+ * the other nodes and waits for the rest.
  *
  * Behind address translation or a DNS name, the two nodes may see different addresses and disagree. Then either both
  * dial at once, as they would without this rule, or both wait for a short time before they dial.
@@ -20,11 +20,12 @@ const MURMUR3_MULTIPLIER = 0x85eb_ca6b;
  * @param ownEndpoints the addresses on which this node listens
  */
 export function shouldDialSecond(ownEndpoints: readonly string[], remoteEndpoint: string): boolean {
+  // Find the address under which the remote node knows this node. A node on loopback uses our loopback address, and any
+  // other node uses a non-loopback address.
   const isRemoteLoopback = isLoopback(remoteEndpoint);
   const candidates = ownEndpoints.filter((endpoint) => isLoopback(endpoint) === isRemoteLoopback);
 
-  // A node on a loopback address would dial this node's loopback address, and any other node would not. The rule
-  // applies only if that leaves exactly one address.
+  // Unless there is exactly one such address, this node does not wait.
   const [ownEndpoint] = candidates;
   if (ownEndpoint === undefined || candidates.length > 1) return false;
   if (ownEndpoint === remoteEndpoint) return false;

@@ -35,9 +35,9 @@ export interface DialOptions {
 }
 
 /**
- * libp2p reports this progress event when it starts the handshake. Before that, each side has sent its greeting, which
- * is the fixed sequence of bytes with which every member of the cluster begins a connection. So the remote process has
- * responded.
+ * libp2p reports this progress event when it starts the handshake. The event shows that the remote process has
+ * responded, because both sides must first exchange a greeting. The greeting is a fixed sequence of bytes with which
+ * every member of the cluster begins a connection.
  */
 const HANDSHAKE_STARTED_EVENT = 'upgrader:encrypt-outbound-connection';
 
@@ -80,7 +80,7 @@ export async function dialOnce(
     switch (event.type) {
       case TCP_ACCEPTED_EVENT:
         acceptedAt = clock.getMonotonicMs();
-        // `backoffMs` is the part of the timeout that grows with each earlier failure.
+        // `address.backoffMs` grows with each earlier failure, and extends the timeout once it is the larger value.
         restartTimeout(Math.max(address.timeoutMs, address.backoffMs));
         onAccepted();
         break;

@@ -56,10 +56,7 @@ interface UnacceptedDial {
 
 const LOG_TAG = 'LATTICE_P2P';
 
-/**
- * A running machine accepts a connection within this time. If it takes longer, the machine is assumed to be absent, and
- * the dial is assumed to use no processor time.
- */
+/** A running machine accepts a TCP connection within this time. After that, the machine is assumed to be absent. */
 const EXPECTED_ACCEPT_MS = 100;
 
 /** After this time the first packet of a dial is assumed to be lost. It exceeds a round trip across the globe. */
@@ -80,8 +77,8 @@ export class Dialer {
   readonly #maxDials: number;
   #runningDialCount = 0;
   /**
-   * The number of running dials that the remote machine has accepted, or may accept at any moment. These dials are
-   * called costly, because only they use processor time.
+   * The number of running dials that are *costly*, which means that they need processor time for a handshake. A dial
+   * that only waits for an absent machine is not costly.
    */
   #costlyDialCount = 0;
   /** The unaccepted dials that may be abandoned when the network recovers, keyed by address. */
@@ -123,10 +120,10 @@ export class Dialer {
     const { addressBook, clock, isConnected, countLinks } = this.#dependencies;
     const healthMultiplier = this.#dependencies.getHealthMultiplier();
     const now = clock.getMonotonicMs();
-    // A claim is a member's report of an address. The address book forgets an address when its last claim has expired.
+    // Members announce addresses, and these announcements (claims) expire. An address without claims is forgotten.
     addressBook.expireClaims(now, isConnected);
 
-    // Addresses that have never responded get fewer dials once this node has enough links.
+    // An untried address is one that has never responded. Such addresses get fewer dials once there are enough links.
     const maxUntriedDials = computeMaxUntriedDials(this.#maxDials, countLinks(), healthMultiplier);
     const freeSlots = this.#countFreeSlots(healthMultiplier);
     const dueAddresses = addressBook.takeDueAddresses(
@@ -156,8 +153,8 @@ export class Dialer {
    * The first packet of a dial that began during the outage is lost, and the kernel resends it only after a second. It
    * is faster to abandon such a dial and to start a new one.
    *
-   * An address never has two consecutive dials abandoned. A peer that keeps reconnecting causes many calls of this
-   * method, which could otherwise abandon every dial to a distant member before it is accepted.
+   * The new dial is never abandoned. Otherwise frequent calls of this method could keep every dial to a distant member
+   * from completing.
    */
   handleNetworkRecovery(): void {
     const { clock, getHealthMultiplier } = this.#dependencies;
@@ -204,7 +201,8 @@ export class Dialer {
     const { clock, dial, getHealthMultiplier } = this.#dependencies;
     this.#runningDialCount += 1;
 
-    // A dial starts as costly. It stops counting if it is not accepted soon, and counts again once it is accepted.
+    // The dial counts as costly from the start. If it is not accepted within `EXPECTED_ACCEPT_MS`, it stops counting
+    // until it is accepted.
     let isCostly = false;
     const setCostly = (value: boolean): void => {
       if (value === isCostly) return;
@@ -234,6 +232,8 @@ export class Dialer {
       cancelAcceptTimer();
       setCostly(true);
     };
+
+    // `handleAlreadyConnected` may set this entry to true while the dial runs.
     this.#hasReachedConnectedPeer.set(address.text, false);
     const outcome = await dial(address, onAccepted, abandonController.signal);
 

@@ -17,9 +17,8 @@ import type { protect as Protect } from './pnet.ts';
 import type { ProtectorProvider, RawConnection } from '../libp2p/types.ts';
 
 /**
- * The period over which a node spreads the replacement of the connections that it dialled. On a busy machine, it can
- * take 2 s to dial a connection again. The period must be several times as long, or a node would be without any
- * connection for a while, as happened with a period of 3 s.
+ * A node spreads the replacement of its outbound connections over this period. Dialling again can take 2 s on a busy
+ * machine, and the period must be several times as long. A period of 3 s sometimes left a node with no connection.
  */
 const REPLACEMENT_PERIOD_MS = 8_000;
 

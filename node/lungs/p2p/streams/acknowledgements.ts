@@ -20,8 +20,8 @@ const MAX_STREAMS_PER_DIRECTION = 2;
 const MAX_QUEUED_FRAMES = 64;
 
 /**
- * The number of bytes that may wait for the socket. Further frames are dropped. The largest frame holds a relay
- * message, which forwards the acknowledgements of several members.
+ * The number of bytes that may wait for the socket. Further frames are dropped. `MAX_RELAY_MESSAGE_BYTES` is the size
+ * of the largest message, which bundles the acknowledgements of several members.
  */
 const MAX_QUEUED_BYTES = MAX_QUEUED_FRAMES * MAX_RELAY_MESSAGE_BYTES;
 

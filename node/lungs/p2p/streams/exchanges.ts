@@ -58,11 +58,11 @@ export interface ExchangesDependencies {
   readonly onResponse: (peer: NodeId, exchangeId: number, bytes: Uint8Array, rttMs: number) => void;
   /** Called when a request of this node ends without a response. */
   readonly onRequestFailed: (peer: NodeId, exchangeId: number, reason: string) => void;
-  /** Called when a peer sends an invalid frame. */
+  /** Called when this node refuses an invalid frame from a peer. */
   readonly onRefused: (peer: NodeId, reason: string) => void;
   /**
-   * Called when part of a request or response has arrived from a peer. This shows that the peer is alive, even if the
-   * long message delays its heartbeats.
+   * Called when part of a request or response has arrived. A long message can delay a peer's heartbeats, so its parts
+   * count as signs of life.
    */
   readonly onProgress: (peer: NodeId) => void;
 }

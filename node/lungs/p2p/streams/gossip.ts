@@ -2,8 +2,7 @@
  * Broadcasts new records to the members of the cluster through gossipsub, libp2p's publish/subscribe protocol, and
  * carries the members' acknowledgements back to the author.
  *
- * This folder holds the main protocols that run on a P2P connection's streams. The others are heartbeats
- * (heartbeats.ts) and the requests with which two nodes compare and repair their states (exchanges.ts).
+ * The other main files of this folder are heartbeats.ts and exchanges.ts.
  */
 import type { Logger } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
@@ -57,6 +56,7 @@ export class Gossip {
     this.#topic = topic;
     this.#acknowledgements = new Acknowledgements(dependencies, options);
 
+    // `stack` is this node's libp2p instance.
     const { stack, onMessage } = dependencies;
     stack.services.gossip.addEventListener('gossipsub:message', (event) => {
       const { propagationSource, msg: message, msgId: messageId } = event.detail;
@@ -114,9 +114,6 @@ export class Gossip {
   /**
    * Forwards a message only if some peer did not get it directly from its author.
    *
-   * If this node connects to only a subset of the members, the message goes to exactly those peers that missed it and
-   * are not lazy. Otherwise it goes to gossipsub's whole mesh, which is the library's own selection of peers.
-   *
    * @param data the message as it arrived, including the list of its recipients (see recipients.ts)
    */
   #forwardIfNeeded(message: ReceivedGossipMessage, data: Uint8Array): void {
@@ -127,6 +124,7 @@ export class Gossip {
     const hasMissedMessage = (peer: string): boolean =>
       peer !== message.from && isNodeId(peer) && !isRecipient(peer, data);
 
+    // In a large cluster, this node selects the targets itself.
     if (this.#dependencies.hasBoundedView()) {
       const targets = this.listSubscribers().filter(
         (peer) => !this.#lazyPeers.has(peer) && hasMissedMessage(peer),
@@ -135,6 +133,7 @@ export class Gossip {
       return;
     }
 
+    // In a small cluster, the message goes to the whole mesh, which is gossipsub's own selection of peers.
     const meshPeers = getMeshPeers(gossip, this.#topic);
     if (meshPeers.some(hasMissedMessage)) forwardToMesh(gossip, message);
   }

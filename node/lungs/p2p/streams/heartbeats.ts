@@ -175,9 +175,8 @@ export class Heartbeats {
   /**
    * Sends the latest beacon again, without its outdated wall clock time and version vector.
    *
-   * Call this method before dialling a peer that may already be connected. The heartbeat shows the peer that the
-   * existing connection still works. Without it, the peer could take the new dial as a sign that the connection is
-   * lost.
+   * Call this method before dialling a peer that may already be connected. The peer could otherwise conclude from the
+   * new dial that the existing connection is lost.
    *
    * @param peer null if it is not known who is being dialled, in which case nothing is sent
    */
@@ -227,10 +226,16 @@ export class Heartbeats {
     const now = this.#dependencies.clock.getMonotonicMs();
     state.sequence += 1;
     const echo = createEcho(state, now);
-    const part = beacon.vector === null ? null : state.vectorSender.takeNextPart(beacon.vector);
+    const vectorPart = beacon.vector === null ? null : state.vectorSender.takeNextPart(beacon.vector);
 
     try {
-      const bytes = encodeHeartbeat({ sequence: state.sequence, sentMs: now, echo, beacon, part });
+      const bytes = encodeHeartbeat({
+        sequence: state.sequence,
+        sentMs: now,
+        echo,
+        beacon,
+        part: vectorPart,
+      });
       stream.send(encodeFrame(bytes));
       this.#dependencies.onBytes('out', bytes.length);
       return true;
@@ -262,11 +267,12 @@ export class Heartbeats {
       if (heartbeat.sequence <= lastSequence) throw new FrameError('beat out of order');
       lastSequence = heartbeat.sequence;
 
-      const { part } = heartbeat;
+      const { part: vectorPart } = heartbeat;
       // `countAddition` throws if the peer sends too many additions.
-      if (part?.isAddition) state.additionLimiter.countAddition(this.#dependencies.clock.getMonotonicMs());
+      if (vectorPart?.isAddition)
+        state.additionLimiter.countAddition(this.#dependencies.clock.getMonotonicMs());
       // The vector is null while some of its parts are still missing.
-      const vector = part === null ? null : vectorReceiver.receive(part);
+      const vector = vectorPart === null ? null : vectorReceiver.receive(vectorPart);
 
       if (!this.#hasDisconnected(peer, state)) this.#reportHeartbeat(peer, state, heartbeat, vector);
     };
@@ -280,7 +286,7 @@ export class Heartbeats {
       }
     });
 
-    // A running sender never ends its half of the stream. When that half ends, this node closes its own half too.
+    // The event `end` means that the peer has stopped writing. This node then closes its side of the stream too.
     stream.addEventListener('end', () => {
       stream.close().catch(() => stream.abort(new Error('beat stream ended')));
     });
@@ -336,8 +342,9 @@ function computeRoundTripMs(now: number, echo: Echo): number | null {
 
 /** Encodes a heartbeat. The result has at most `MAX_HEARTBEAT_BYTES` bytes. */
 export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
-  const { beacon, echo, part } = heartbeat;
-  const vectorBytes = part === null ? NO_BYTES : part.dots.write(new ByteWriter(MAX_VECTOR_BYTES)).finish();
+  const { beacon, echo, part: vectorPart } = heartbeat;
+  const vectorBytes =
+    vectorPart === null ? NO_BYTES : vectorPart.dots.write(new ByteWriter(MAX_VECTOR_BYTES)).finish();
   const bytes = Buffer.alloc(HEADER_BYTES + vectorBytes.length);
   bytes.set(vectorBytes, HEADER_BYTES);
 
@@ -353,14 +360,14 @@ export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
   return bytes;
 }
 
-function encodeFlags({ beacon, part }: Heartbeat): number {
+function encodeFlags({ beacon, part: vectorPart }: Heartbeat): number {
   let flags = 0;
   if (beacon.isWatching) flags |= FLAGS.watching;
   if (beacon.isResting) flags |= FLAGS.idle;
   if (beacon.isHealing) flags |= FLAGS.healing;
   if (beacon.isLazy) flags |= FLAGS.lazy;
-  if (part?.isAddition) flags |= FLAGS.vectorIsAddition;
-  if (part?.hasMore) flags |= FLAGS.vectorHasMore;
+  if (vectorPart?.isAddition) flags |= FLAGS.vectorIsAddition;
+  if (vectorPart?.hasMore) flags |= FLAGS.vectorHasMore;
   if (beacon.isCatchingUp) flags |= FLAGS.catchingUp;
   if (beacon.isCatchingUp && beacon.isWaiting) flags |= FLAGS.waiting;
   return flags;
@@ -384,13 +391,13 @@ export function decodeHeartbeat(body: Uint8Array): Heartbeat {
   }
 
   const hasVector = body.length > HEADER_BYTES;
-  const part = hasVector ? decodeVectorPart(body.subarray(HEADER_BYTES), flags) : null;
+  const vectorPart = hasVector ? decodeVectorPart(body.subarray(HEADER_BYTES), flags) : null;
   return {
     sequence: bytes.readUInt32BE(OFFSETS.sequence),
     sentMs,
     echo: decodeEcho(bytes),
     beacon: decodeBeacon(bytes, flags),
-    part,
+    part: vectorPart,
   };
 }
 

@@ -18,7 +18,7 @@ import { toPublicKey, type NodeId } from '../../../protocol/ids.ts';
 
 /**
  * If a message has more recipients than this, none of them is listed, and so every receiver forwards the message. The
- * value is an estimate, and limits the ids in front of each message to 256 bytes.
+ * limit keeps the ids within 256 bytes.
  */
 const MAX_LISTED_RECIPIENTS = 64;
 const COUNT_BYTES = 1;

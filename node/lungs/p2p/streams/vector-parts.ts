@@ -6,11 +6,13 @@
  * vector is stored as ranges of sequence numbers for each author.
  *
  * A stream never loses data, so each heartbeat needs to carry only the dots that the earlier heartbeats lacked. Such a
- * part is called an addition. Once the receiver has caught up, an addition has one range for each author that is
- * currently writing.
+ * part is called an addition.
  *
- * The imported `MAX_BEACON_…` limits apply to the beacon, which is the summary of a node's state in each heartbeat.
- * `MAX_BEACON_WRITERS` limits the authors in one part. The other two limits apply to the whole vector.
+ * Three limits are imported. Their names refer to the beacon, which is the summary of a node's state in a heartbeat.
+ *
+ * - `MAX_BEACON_WRITERS` limits the authors in one part.
+ * - `MAX_BEACON_AUTHORS` limits the authors in the whole vector.
+ * - `MAX_BEACON_RANGES` limits the ranges in the whole vector.
  */
 import { FrameError } from '../../../errors.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
@@ -19,19 +21,18 @@ import { MAX_BEACON_AUTHORS, MAX_BEACON_RANGES, MAX_BEACON_WRITERS } from '../..
 /** A vector with at most this many ranges is always sent whole. */
 const MAX_WHOLE_VECTOR_RANGES = 64;
 
-/** The most ranges in one part. Even with `MAX_BEACON_WRITERS` authors, a part then takes at most 3,713 bytes. */
+/** The maximum number of ranges in one part. It keeps a part within 3,713 bytes. */
 const MAX_PART_RANGES = 96;
 
 /**
- * The limit for the receiver's merged vector. It is higher than the limit for the sender's vector, because the merged
- * parts may still have gaps that the sender's vector has closed.
+ * The maximum number of ranges in the receiver's merged vector. The receiver may have more ranges than the sender. For
+ * example, it has 1-3 and 5-9 until the addition with 4 arrives, while the sender already has 1-9.
  */
 const MAX_MERGED_RANGES = 2 * MAX_BEACON_RANGES;
 
 /**
- * Merging an addition may take 0.4 ms, and the scheduler that shares the node's time among peers (see ADR 43) does not
- * account for that time. The rate of additions is therefore limited. By default, an honest member sends four per
- * second.
+ * Merging an addition may take 0.4 ms, so a peer could overload this node with additions. The node's scheduler (ADR 43)
+ * does not limit this work. By default, an honest member sends four additions per second.
  */
 const MAX_ADDITIONS_PER_SECOND = 100;
 const RATE_WINDOW_MS = 1_000;
@@ -58,8 +59,8 @@ export class VectorSender {
     const isAddition = sentDots !== null && shouldSendAddition(sentDots, vector);
     const unsentDots = isAddition ? vector.subtract(sentDots) : vector;
 
-    // A part is cut off by its number of ranges, but its number of authors is limited too. Every author has at least
-    // one range, so a part with at most `MAX_BEACON_WRITERS` ranges cannot have more authors than that.
+    // A part may have at most `MAX_BEACON_WRITERS` authors. If there are more, that number is used as the limit for the
+    // ranges. This works because every author has at least one range.
     const maxRanges = unsentDots.authorCount > MAX_BEACON_WRITERS ? MAX_BEACON_WRITERS : MAX_PART_RANGES;
     if (unsentDots.rangeCount <= maxRanges) {
       this.#sentDots = vector.clone();

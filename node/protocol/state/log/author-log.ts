@@ -1,10 +1,10 @@
 /**
  * Signs the records that this node writes.
  *
- * The records that are written in one step of the protocol core start as drafts, which have no signature. At the end of
- * the step, `AuthorLog` groups the drafts into commits, signs each commit once, and appends a seal to every draft. The
- * seal is the signature together with the hashes that prove that the record belongs to the commit. Each commit contains
- * the hash of the previous commit, so the commits of a node form a chain. commit.ts defines the formats.
+ * New records start as drafts, which have no signature. `AuthorLog` groups the drafts into commits, signs each commit
+ * once, and appends a seal to every draft. The seal is the signature together with the hashes that prove that the
+ * record belongs to the commit. Each commit contains the hash of the previous commit, so the commits of a node form a
+ * chain. commit.ts defines the formats.
  */
 import { always, sometimes } from '../../assertions.ts';
 import { toPublicKey, type NodeId } from '../../ids.ts';
@@ -83,6 +83,7 @@ export class AuthorLog {
     if (firstDraft === undefined) return;
 
     const leafCount = drafts.length;
+    // A record's `dot` holds its author and its sequence number.
     const firstSequence = firstDraft.dot.sequence;
     const lastSequence = firstSequence + leafCount - 1;
     // `always` asserts an invariant. `sometimes` only marks a case that the tests should reach, for a coverage report.

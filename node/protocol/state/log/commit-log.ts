@@ -63,8 +63,7 @@ export class CommitLog {
    * Finds the commit that contains the record with this sequence number. Returns the commit and its index in the log.
    */
   findCommit(sequence: number): (LogEntry & { readonly index: number }) | null {
-    // This is a binary search over the page numbers. If the middle page is damaged, the next intact page stands in for
-    // it.
+    // This is a binary search over the page numbers. If the middle page is damaged, the next intact page is used.
     let lowPageNumber = this.#pages.oldestPageNumber;
     let highPageNumber = this.#pages.newestPage.number;
 
@@ -125,8 +124,8 @@ export class CommitLog {
 
     const precedingSubtrees = listPrecedingSubtrees(page.number);
     const roots = subtrees.map((subtree) => {
-      // A subtree of the proof that ends where a preceding subtree ends is that same subtree. For any other subtree,
-      // the index is -1, so no stored root is found.
+      // Comparing `to` is enough to identify a preceding subtree. If there is no match, the index is -1 and
+      // `storedRoot` is undefined.
       const storedRootIndex = precedingSubtrees.findIndex((preceding) => preceding.to === subtree.to);
       const storedRoot = page.precedingRoots[storedRootIndex];
       return storedRoot ?? this.#computeSubtreeRoot(subtree);
@@ -151,8 +150,8 @@ export class CommitLog {
     const endInPage = subtree.to - pageStartIndex;
     const leafHashes = page.entries.slice(startInPage, endInPage).map((entry) => entry.hash);
 
-    // The rest consists of preceding subtrees, whose roots the page stores from left to right. The first of them may
-    // begin before the wanted subtree, and are then left out.
+    // The rest consists of preceding subtrees, whose roots the page stores from left to right. Those that begin before
+    // the wanted subtree are not part of it, and are skipped.
     const excludedSubtrees = listPrecedingSubtrees(page.number).filter(
       (preceding) => preceding.from < subtree.from,
     );

@@ -44,7 +44,7 @@ const pathResultBuffer = Buffer.alloc(HASH_BYTES);
 
 /**
  * The hashes of the `PartialCommitTree` that is currently in use. Its nodes are numbered level by level, from left to
- * right, starting at the leaves.
+ * right, starting at the leaves. With four leaves, the leaves are 0 to 3, their parents are 4 and 5, and the root is 6.
  */
 const nodeHashes = Buffer.alloc(MAX_NODES * HASH_BYTES);
 /** Has a 1 for each node in `nodeHashes` that is an added leaf or an ancestor of an added leaf, and otherwise a 0. */
@@ -302,7 +302,10 @@ export class PartialCommitTree {
   }
 }
 
-/** Returns an upper bound for the nodes of a tree: two for each leaf, plus one node without a sibling on each level. */
+/**
+ * Returns an upper bound for the number of nodes in a tree. Each level is half as wide as the level below, which gives
+ * at most `2 * leafCount` nodes. Rounding up adds at most one node per level.
+ */
 function computeMaxNodeCount(leafCount: number): number {
   return 2 * leafCount + MAX_LEVELS;
 }
@@ -312,8 +315,8 @@ function throwMissingLeafError(): never {
 }
 
 /**
- * Returns a view of a node's hash. The views are cached, because copying a hash by passing its view to `Uint8Array.set`
- * is faster than a loop and faster than `Buffer.copy`.
+ * Returns a view of a node's hash. Passing a view to `Uint8Array.set` copies the hash faster than a loop or
+ * `Buffer.copy` does. The views are cached, so that a copy does not have to allocate one.
  */
 function getNodeHash(node: number): Uint8Array {
   while (nodeHashViews.length <= node) {

@@ -20,8 +20,11 @@
  *     the rest   the path, which is the 32-byte hashes that lead from the record's id to the root
  *
  * The fields before the path are the seal's header. A verifier derives the remaining fields of the statement from the
- * record itself. The record names its author, its sequence number minus its index is the first sequence number, and its
- * id and its path give the root.
+ * record itself:
+ *
+ * - The record names its author.
+ * - The first sequence number is the record's sequence number minus its index.
+ * - The root follows from the record's id and the path.
  *
  * An honest author never uses a sequence number twice. Two different statements that include the same sequence number
  * therefore prove that the author equivocated, which means that it signed conflicting records.
@@ -102,8 +105,7 @@ export function writeSealHeader(
 }
 
 /**
- * Reads a seal without copying it. The views of its byte fields are created on demand, because they are never needed
- * for most records of a message.
+ * Reads a seal without copying it. The getters slice the byte fields on demand, because most records never need them.
  */
 export class Seal implements CommitHeader {
   /** The number of records in the commit. */

@@ -24,7 +24,10 @@ const U64_BYTES = 8;
 const U16_BYTES = 2;
 const PAGE_HEADER_BYTES = 2 * U64_BYTES;
 const ENTRY_BYTES = U64_BYTES + U16_BYTES + HASH_BYTES;
-/** A page number has at most 47 bits, and a page has one preceding root for each set bit. */
+/**
+ * Sequence numbers have 53 bits, and a page holds 2^6 entries, so a page number has at most 47 bits. A page has one
+ * preceding root for each set bit.
+ */
 const MAX_PRECEDING_ROOTS = 47;
 const MAX_PAGE_BYTES =
   PAGE_HEADER_BYTES + MAX_PRECEDING_ROOTS * HASH_BYTES + ENTRIES_PER_LOG_PAGE * ENTRY_BYTES;
@@ -41,7 +44,7 @@ export interface LogEntry {
 
 /** A decoded page. It contains everything that is needed to compute the root of the log up to the end of the page. */
 export interface LogPage {
-  /** The name of the log to which the page belongs. */
+  /** Identifies the log to which the page belongs. It is the first sequence number of the log's first commit. */
   readonly logName: number;
   readonly number: number;
   /** The roots of the subtrees that `listPrecedingSubtrees` returns for this page. */

@@ -114,8 +114,8 @@ export function isValidConsistencyProof(
   const subtrees = listConsistencyProofSubtrees(oldLog.size, newLog.size);
   if (subtrees.length !== proof.length) return false;
 
-  // Both roots are computed upwards from the subtree that ends where the old log ends. That subtree is the whole old
-  // log, unless the first hash of the proof supplies a smaller subtree.
+  // Both roots are computed upwards from the subtree that ends where the old log ends. If that subtree is the whole old
+  // log, the proof omits it, and these initial values apply. Otherwise, the proof's first hash replaces them.
   let computedOldRoot = oldLog.root;
   let computedNewRoot = oldLog.root;
   for (const [i, subtreeRoot] of proof.entries()) {

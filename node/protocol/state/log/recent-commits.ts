@@ -2,9 +2,8 @@
  * Remembers the latest commits (signed groups of records) of each author, in order to detect equivocation. An author
  * equivocates if it signs two different commits that include the same sequence number.
  *
- * Comparing the current records is not enough to detect this. The first record with that sequence number may already
- * have been overwritten, or its author may never have sent it. The signed statement of a commit, however, names all of
- * the commit's sequence numbers (commit.ts).
+ * Comparing records would miss some cases, because one of the two records may have been overwritten, or never sent. The
+ * signed statement of a commit, however, names all of the commit's sequence numbers (commit.ts).
  */
 import type { NodeId } from '../../ids.ts';
 import { decodeCommitStatement } from './commit.ts';

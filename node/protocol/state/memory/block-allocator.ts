@@ -18,18 +18,16 @@
  * Here `heldBytes` is the size of all slabs, `liveBytes` is the size of the frames in use, and `slabBytes` is the size
  * of one slab.
  *
- * Compaction terminates because every round gains memory. The freed slab wasted more than a twelfth of its size. Moving
- * its blocks can create new waste, namely the end of a slab into which the next block does not fit. That end is less
- * than a twelfth of the slab, because any larger block gets a slab of its own.
+ * If a block does not fit into the current slab, the rest of that slab becomes waste too. Blocks larger than a twelfth
+ * of a slab get a slab of their own, so this rest is small. A compaction therefore removes more waste than it creates.
  *
- * Compaction copies at most eleven bytes for each byte that it gains, and about five if blocks are released at random.
- * To avoid this cost, a new block reuses a released frame of the same size if the allocator remembers one. Overwriting
- * values with values of a similar size then moves almost nothing.
+ * Compaction is expensive: it copies up to eleven bytes to free one byte. To avoid it, a new block reuses a released
+ * frame of the same size where possible.
  */
 
 /**
- * The address of a block. It is valid until the next call of `release`, which may move blocks. It counts units of 4
- * bytes across all slabs, and is less than 2^32.
+ * The address of a block, in units of 4 bytes across all slabs. It is less than 2^32. An address is valid only until
+ * the next call of `release`, which may move blocks.
  */
 export type BlockPosition = number;
 
@@ -54,7 +52,8 @@ const POSITION_LIMIT = 2 ** 32;
 const RELEASED_FLAG = 0x8000_0000;
 const NO_SLAB = -1;
 
-// These two limits are estimates. They keep the lists of reusable frames below 0.5 MiB.
+// Only small released frames are remembered for reuse, and only a limited number of each size. The lists of these
+// frames then take less than 0.5 MiB.
 const MAX_REUSABLE_FRAME_BYTES = 2_048;
 const MAX_REUSABLE_FRAMES_PER_SIZE = 128;
 
@@ -198,7 +197,7 @@ export class BlockAllocator {
    * current slab. A large frame gets a dedicated slab instead, so that no slab ends with much unusable memory.
    */
   #createSlab(frameBytes: number): number {
-    // Regular slabs grow with the total memory until they reach the configured size.
+    // A new slab is about as large as all existing slabs together, up to the configured size.
     const proportionalBytes = Math.max(MIN_SLAB_BYTES, roundUpToPowerOfTwo(this.#heldBytes));
     const regularSlabBytes = Math.min(this.#slabBytes, proportionalBytes);
     const isDedicated = frameBytes > regularSlabBytes * MAX_WASTE_FRACTION;

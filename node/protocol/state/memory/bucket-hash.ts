@@ -23,8 +23,8 @@ const ID_COUNT_BYTES = 2;
 /** In the input of the hash, each entry consists of its path, the number of its ids, and its single id. */
 const ENTRY_BYTES = PATH_AND_ID_BYTES + ID_COUNT_BYTES;
 /**
- * The source holds its bytes as 32-bit words, which a little-endian processor has read. Writing the words in the same
- * byte order reproduces the original bytes.
+ * Paths and ids arrive as 32-bit words in the processor's byte order, which is little-endian. Writing the words in the
+ * same order reproduces the original bytes.
  */
 const IS_LITTLE_ENDIAN = true;
 

@@ -148,8 +148,8 @@ function* sortByDigit(
   itemCount: number,
   digitShift: number,
 ): CooperativeTask<void> {
-  // Each digit's items are counted at the index of the next digit. Summing up these counts then gives the rank at which
-  // each digit begins.
+  // First, the number of items with digit d is counted at index d + 1. A running sum then turns index d into the rank
+  // of the first item with digit d.
   const nextRankByDigit = new Uint32Array(RADIX + 1);
   for (let rank = 0; rank < itemCount; rank++) {
     const digit = getDigit(getItemPrefix(source, rank), digitShift);
@@ -261,8 +261,8 @@ function compareEntryPaths(
 }
 
 /**
- * Returns temporary memory of at least `wordCount` words. It avoids an allocation by using the free end of the first
- * chunk if that is large enough, because V8 runs a full garbage collection for every 64 MiB that are allocated.
+ * Returns temporary memory of at least `wordCount` words. If the unused end of the first chunk is large enough, that is
+ * used. Avoiding an allocation matters, because V8 runs a full garbage collection for every 64 MiB that are allocated.
  */
 function reserveScratchWords(
   chunks: readonly EntryChunk[],

@@ -17,7 +17,7 @@
  */
 import { freeMemoryNow } from './slab.ts';
 
-/** The cursor that `findFirst` and `findNext` return if there is no matching entry. */
+/** The cursor that `first` and `findNext` return if there is no matching entry. */
 export const NO_CURSOR = -1;
 
 const WORDS_PER_SLOT = 2;
@@ -35,7 +35,7 @@ const MAX_LOAD_FACTOR = 0.9;
 const GROWTH_FACTOR = 1.125;
 /** To avoid that copying, a small table doubles instead, but by no more than this many slots (32 KiB). */
 const MAX_DOUBLING_SLOTS = 4_096;
-/** The table shrinks when it is this many times as large as a table that has just grown to hold the same entries. */
+/** After removals, the table shrinks once it is this many times larger than its entries need. */
 const SHRINK_THRESHOLD_FACTOR = 1.75;
 const MIN_HOME_SLOTS = 16;
 const MIN_OVERFLOW_SLOTS = 16;
@@ -87,7 +87,7 @@ export class FingerprintMap {
     this.#deleteSlot(cursor);
     this.#size -= 1;
 
-    // The shrunken table gets the size that it would have after growing. It therefore does not have to grow again soon.
+    // The target size leaves room for more entries, so that the table does not have to grow again soon.
     const targetHomeSlots = computeGrownHomeSlots(computeMinHomeSlots(this.#size));
     const isOversized = this.#homeSlotCount > targetHomeSlots * SHRINK_THRESHOLD_FACTOR;
     if (isOversized) this.#rebuild(targetHomeSlots, MIN_OVERFLOW_SLOTS);
@@ -189,8 +189,8 @@ export class FingerprintMap {
     let newTable = new Uint32Array(WORDS_PER_SLOT * (homeSlotCount + overflowSlotCount));
     const endOffset = distributeEntries(oldTable, newTable, homeSlotCount);
 
-    // All entries must fit, and `add` needs the last slot to be empty. If the new table is too short for that, a longer
-    // table is filled instead.
+    // All entries must fit, and `add` needs the last slot to be empty. If the new table is too short for that, the
+    // entries are copied again into a longer table.
     if (endOffset >= newTable.length) {
       newTable = new Uint32Array(endOffset + WORDS_PER_SLOT * overflowSlotCount);
       distributeEntries(oldTable, newTable, homeSlotCount);

@@ -11,7 +11,7 @@ import { Slab } from './slab.ts';
 
 /** Cells are allocated in chunks of 2^14, which take 64 KiB. */
 const CELLS_PER_CHUNK_LOG2 = 14;
-/** A cell consists of a single word. */
+/** A cell consists of one 32-bit word, which holds the position. This is the index of that word. */
 const POSITION_WORD = 0;
 
 export class KeyCells {

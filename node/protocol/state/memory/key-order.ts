@@ -26,7 +26,9 @@ export interface KeySource {
 const MAX_CHANGED_FRACTION = 1 / 4;
 /** This many pending changes are always allowed, even if the sorted array is short. */
 const ALWAYS_ALLOWED_CHANGES = 1_024;
-/** A group with fewer keys than this is sorted by comparing whole keys. See `sortCellsByKey`. */
+/**
+ * `sortCellsByKey` sorts a large group of keys four bytes at a time. Below this size, it compares whole keys instead.
+ */
 const MIN_GROUP_SIZE_FOR_WORD_SORT = 16;
 
 export class KeyOrder {
@@ -211,10 +213,11 @@ function sortCellsByKey(cells: Uint32Array, keySource: KeySource): void {
       let groupEnd = groupStart + 1;
       while (groupEnd < end && getKeyWord(groupEnd) === groupWord) groupEnd += 1;
 
-      // A word of zeros is ambiguous, because the zeros may be bytes of the key or the padding after its end.
-      const isAmbiguous = groupWord === 0;
+      // A word of zeros may mean that the keys have ended, because keys are padded with zeros. Sorting such a group by
+      // further words might never finish, so its whole keys are compared.
+      const mayHaveEnded = groupWord === 0;
       const isSmallGroup = groupEnd - groupStart < MIN_GROUP_SIZE_FOR_WORD_SORT;
-      if (isAmbiguous || isSmallGroup) {
+      if (mayHaveEnded || isSmallGroup) {
         cells.subarray(groupStart, groupEnd).sort((cellA, cellB) => compareCells(keySource, cellA, cellB));
       } else {
         sortRange(groupStart, groupEnd, commonPrefixBytes + WORD_BYTES);

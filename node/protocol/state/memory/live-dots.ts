@@ -21,8 +21,8 @@ const GROWTH_FACTOR = 1.25;
 const NOT_FOUND = -1;
 
 /**
- * The pages of one author. A page's number is its first sequence number divided by 512. Sequence numbers are huge, so
- * the collections below use relative page numbers, which count from `basePageNumber` and stay small.
+ * The pages of one author. A page's number is its first sequence number divided by 512. Page numbers can be very large,
+ * so the fields below store them relative to `basePageNumber`.
  */
 interface AuthorPages {
   /** The page number of the first dot that was added for this author. */
@@ -155,6 +155,7 @@ export class LiveDots {
     const pages: AuthorPages = {
       basePageNumber: pageNumber,
       pageOffsets: new Map(),
+      // The caller is about to create the base page, whose relative number is 0.
       sortedRelativeNumbers: [0],
       dotCount: 0,
     };
@@ -258,7 +259,7 @@ function countTrailingZeros(word: number): number {
   return BITS_PER_WORD - 1 - Math.clz32(lowestSetBit);
 }
 
-/** Returns the number of the next page that may exist after this page, or Infinity if there is none. */
+/** Returns the number of the author's next page, or Infinity if there is none. That page may have been freed since. */
 function findNextPageNumber(pages: AuthorPages, pageNumber: number): number {
   const relativeNumber = pageNumber - pages.basePageNumber;
   const nextIndex = findLowerBound(pages.sortedRelativeNumbers, relativeNumber + 1);

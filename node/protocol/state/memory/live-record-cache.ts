@@ -1,9 +1,9 @@
 /**
- * Caches some records of a `RecordStore` as objects, because unpacking a record from its compact form takes as long as
- * merging it. The cache holds the live (current) records of two kinds of keys:
+ * A `RecordStore` keeps its records in a compact form, and unpacking them into objects is slow. This cache holds the
+ * unpacked live (current) records of two kinds of keys:
  *
  * - The last key that was used, because one write looks up its key several times.
- * - Keys with a conflict, which means several live records, because every merge into such a key examines all of them.
+ * - Keys with a conflict, which means several live records. Every write to such a key examines all of them.
  *
  * Every list of records is sorted by precedence, with the winning record first.
  */
@@ -76,9 +76,8 @@ export class LiveRecordCache {
 /**
  * Returns whether the records are a conflict that is likely to last.
  *
- * While a received record replaces older records, these are removed one by one, so the key briefly has two records. A
- * pair that includes a record from a message is probably such an intermediate state, and is not worth copying.
- * `mayUsePooledMemory` recognises the records from messages.
+ * A key briefly has two records while a received record replaces an older one. A pair therefore does not count if one
+ * of its records came from a message, which `mayUsePooledMemory` detects.
  */
 function isLastingConflict(records: readonly SignedRecord[]): boolean {
   if (records.length === 2) return !records.some(mayUsePooledMemory);

@@ -29,7 +29,7 @@ import { TrieStructure } from './trie-structure.ts';
 /** The hash of an entry encodes the number of its ids in 16 bits. */
 const MAX_IDS_PER_ENTRY = 0xffff;
 const PATH_PREFIX_PATTERN = /^[0-9a-f]{0,64}$/;
-/** `#insertOneByOne` lets other work run after this many insertions, which take one or a few milliseconds. */
+/** `#insertOneByOne` lets other work run after this many insertions, which take a few milliseconds at most. */
 const ENTRIES_PER_YIELD = 256;
 /** The path is at the start of the buffer `#pathAndId`. */
 const PATH_OFFSET = 0;
@@ -65,8 +65,8 @@ export class MerkleTrie implements TrieView {
     if (ids.length > MAX_IDS_PER_ENTRY) throw new RangeError(`${ids.length} live records of one key`);
 
     writeHexDigest(path, this.#pathAndId.bytes, PATH_OFFSET);
-    // Each id overwrites the previous id in the buffer. That is harmless, because the id in the buffer is used only if
-    // `ids` has exactly one element. The other ids are written only because writing validates them.
+    // `writeHexDigest` also validates an id, so every id is written, although each overwrites the previous one. The id
+    // in the buffer is used only if the key has a single id.
     for (const id of ids) writeHexDigest(id, this.#pathAndId.bytes, HASH_BYTES);
 
     if (ids.length === 0) {

@@ -13,16 +13,16 @@ import { areByteRangesEqual } from './digest-buffers.ts';
 /** Bases are multiples of this number, so that the distance from the base fits into a varint of three bytes. */
 const SEQUENCES_PER_ORIGIN = 2 ** 21;
 /**
- * An honest author needs one origin for each start, because its sequence numbers jump ahead when it restarts. It needs
- * one more for every two million writes. A malicious author could scatter its sequence numbers in order to fill the
- * memory. Once the table has this many origins, new origins therefore get the base 0. Each author can then add only one
- * more origin.
+ * Once the table has this many origins, new origins get the base 0, so each author can add only one more. This stops a
+ * malicious author from filling the memory by scattering its sequence numbers.
+ *
+ * An honest author needs few origins: one for each restart, and one for every two million writes.
  */
 const MAX_ORIGINS = 65_536;
 /**
- * The dots in a record's context (the list of records that it replaces) add origins only while the table is smaller
- * than this. The limit is low because any member can name invented authors in a context. No other memory limit would
- * stop that, because none counts this table.
+ * A record's context lists the dots of the records that it replaces. Such dots add origins only while the table is
+ * smaller than this. The limit is low because a malicious member can invent authors in a context, and no other memory
+ * limit covers this table.
  */
 const MAX_ORIGINS_FOR_CONTEXTS = 4_096;
 /**
@@ -39,7 +39,7 @@ export class OriginTable {
   readonly #origins: Dot[] = [];
   /** The public key of each origin's author, one after another. */
   #publicKeys = Buffer.alloc(0);
-  /** A direct-mapped cache of origin numbers. It avoids the two strings that a lookup in the map has to create. */
+  /** A cache with one origin number per slot. A hit avoids the two strings that a lookup in the map has to create. */
   readonly #cachedNumbers = new Uint32Array(CACHE_SLOT_COUNT);
 
   /**

@@ -378,7 +378,7 @@ export function readPackedKeyLength(packed: Buffer, start: number): number {
   return (firstByte & VARINT_DIGIT_MASK) + VARINT_BASE * secondByte;
 }
 
-// The following functions write single fields of the packed form. Those that return a number return the offset in
+// The following functions write single fields of the packed form. If one returns a number, that number is the offset in
 // `target` at which the next field begins.
 
 function packDot(
@@ -407,8 +407,9 @@ function packTimestamp(canonical: Buffer, recordStart: number, target: Buffer, t
 }
 
 /**
- * Packs one range of a context as its length, followed by its last dot. If that dot has no origin, it is written as a 0
- * and its 40 canonical bytes. Otherwise it is packed as usual, but its origin's number is increased by one to avoid 0.
+ * Packs one range of a context. The range's length comes first. Its last dot follows in one of two forms:
+ * - If the dot has an origin: the origin's number plus one, and the distance from the origin's base.
+ * - Otherwise: `NO_ORIGIN_MARKER`, which is 0, and the dot's 40 canonical bytes.
  */
 function packContextRange(
   canonical: Buffer,
@@ -420,6 +421,7 @@ function packContextRange(
   // A canonical range consists of its last dot, followed by the sequence number just before its first dot.
   const dotEnd = rangeOffset + CANONICAL_DOT_BYTES;
   const lastSequence = readCanonicalSequence(canonical, rangeOffset);
+  // This finds an origin for the dot, or returns null if the dot gets none.
   const originNumber = origins.internForContext(canonical, rangeOffset, lastSequence);
   const sequenceBeforeRange = readUint64(canonical, dotEnd);
   let offset = writeVarint(target, targetOffset, lastSequence - sequenceBeforeRange);
@@ -633,7 +635,8 @@ function hasPackedFlag(packed: Buffer, start: number, flag: number): boolean {
 }
 
 /**
- * Returns a packed record's seal, which is empty if the record is not signed yet. The next call overwrites the result.
+ * Returns a packed record's seal, which is empty if the record is not signed yet. The result is a shared buffer, which
+ * the next call overwrites.
  */
 function readSeal(packed: Buffer, end: number, seals: SealStore): Buffer {
   const link = readPackedSealLink(packed, end);

@@ -90,7 +90,7 @@ export interface TombstoneUsage {
 const ESTIMATED_METADATA_BYTES = 64;
 /** The typical packed size of one element of a record's context. */
 const ESTIMATED_CONTEXT_RANGE_BYTES = 7;
-/** The size of the seal of a record that was signed on its own, minus the bytes that packing the record saves. */
+/** What the seal adds to a record's size, after subtracting what packing saves. It assumes an unshared signature. */
 const ESTIMATED_NET_SEAL_BYTES = 64;
 /** An upper bound for the seal and the index entries of one record. */
 const MAX_OVERHEAD_BYTES = 600;
@@ -109,9 +109,7 @@ export class PackedRecords {
   readonly #stubDependencies: PackingDependencies = { ...this.#packingDependencies, readBody: () => null };
   readonly #findSharedRecord: SharedRecordLookup | null;
   readonly #bodies: RecordBodies;
-  /**
-   * The total length of the bodies on disk. Their keys are left out, because the packed metadata already counts them.
-   */
+  /** The total length of the bodies on disk, without their keys. The keys are counted in the packed metadata. */
   #largeBodyBytes = 0;
   readonly #tombstoneTotals = { count: 0, packedBytes: 0 };
   #reservedKeyBytes = 0;
@@ -195,8 +193,9 @@ export class PackedRecords {
    * @param serial The number under which the store on disk keeps the record.
    */
   add(serial: number, record: SignedRecord): BlockPosition {
-    // A record that arrived in a message already has a Buffer in the format of the disk, its stored form. That form has
-    // two hashes, followed by the record's encoding (its canonical bytes). Any other record has only the encoding.
+    // `record.bytes` is the record's encoding, also called its canonical bytes. A received record also has a
+    // `storedForm`, in which two hashes precede that encoding. The stored form is preferred, because it is already a
+    // Buffer.
     const bytes = record.storedForm ?? viewAsBuffer(record.bytes);
     const offset = record.storedForm === undefined ? 0 : STORED_RECORD_OFFSET;
 
@@ -267,8 +266,8 @@ export class PackedRecords {
   }
 
   /**
-   * Returns a stub for a large record, or null if the record is not large. A stub has all fields except the body, and a
-   * function that reads the body later.
+   * Returns a stub for a large record, or null if the record is not large. A stub (the type `FormerRecord`) has all
+   * fields except the body, and a function that reads the body later.
    */
   readStub(position: BlockPosition): FormerRecord | null {
     if (!this.hasLargeRecords) return null;

@@ -27,8 +27,9 @@ export interface BodyReader {
 
 export interface RecordBodiesOptions {
   /**
-   * A record with more bytes than this is large, and its body is kept on disk. The seal (the signature and its proof)
-   * does not count, because the author adds it later. The default of 636 bytes makes 1 KiB with the longest seal.
+   * A record with more bytes than this is large, and its body is kept on disk. The record's seal (its signature and
+   * proof) does not count, because the author adds it later. With the default of 636 bytes, a small record takes at
+   * most 1 KiB including its seal.
    *
    * Reading a record from disk takes a few microseconds longer than reading it from memory. Raising this limit can make
    * an existing store too large for the node's memory.
@@ -47,8 +48,7 @@ const DEFAULT_OPTIONS: RecordBodiesOptions = { largeRecordThresholdBytes: 636, m
 const MAX_EVICTION_MISSES = 4;
 /**
  * The maximum number of lost records that are remembered, which is half of what a `Map` can hold. Further losses are
- * discovered again by a later read. An entry takes at most 150 bytes, which is less than the record's metadata and
- * index entries take.
+ * discovered again by a later read.
  */
 const MAX_LOST_RECORDS = 2 ** 23;
 
@@ -68,8 +68,8 @@ export class RecordBodies {
   #cachedBytes = 0;
   readonly #lostIdsBySerial = new Map<number, RecordId>();
   /**
-   * The records that cannot be reached because a page of the database is damaged. They could not be written again
-   * either, so they do not count as lost and are not requested from other members.
+   * The records that cannot be reached because a page of the database is damaged. The database cannot overwrite them,
+   * so they are not requested from other members, and do not count as lost.
    */
   readonly #unreachableSerials = new Set<number>();
   /** The number of records that were found to be lost or unreachable since the last call of `drainDamagedCount`. */
@@ -93,6 +93,7 @@ export class RecordBodies {
       computeBodyLength(bytes, offset) > this.#options.largeRecordThresholdBytes;
     if (!isLarge || this.#diskReader === null) return false;
 
+    // A tombstone is the record of a delete. It stays in memory even if it is large.
     const isTombstone = bytes[offset + RECORD_FLAGS_OFFSET] === TOMBSTONE_FLAG;
     return !isTombstone;
   }

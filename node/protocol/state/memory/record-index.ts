@@ -19,7 +19,7 @@ export class RecordIndex {
   readonly byPath = new FingerprintMap();
   /** Has one entry for each record. */
   readonly byId = new FingerprintMap();
-  /** Has one entry for each record, even if a malicious author has signed several records with the same dot. */
+  /** Has one entry for each record. Records normally have distinct dots, but a malicious author can reuse a dot. */
   readonly byDot = new FingerprintMap();
   /** The dots of all records, in a form that can be searched by range. */
   readonly liveDots = new LiveDots();
@@ -75,9 +75,8 @@ export class RecordIndex {
     const dotFingerprint = this.computeDotFingerprint(dot);
     this.byDot.remove(dotFingerprint, cell);
 
-    // If the fingerprint is still there, either another record has the same dot, or another dot has the same
-    // fingerprint. The two cases cannot be distinguished here, so the dot remains marked as live in both. (`first`
-    // returns `NO_CURSOR` if the map has no entry with the fingerprint.)
+    // A remaining entry with this fingerprint may belong to another record with the same dot. To be safe, the dot then
+    // stays in `liveDots`. `first` returns `NO_CURSOR` if no such entry remains.
     const mayStillBeLive = this.byDot.first(dotFingerprint) !== NO_CURSOR;
     if (!mayStillBeLive) this.liveDots.remove(dot);
   }

@@ -1,24 +1,20 @@
 /**
  * Holds a node's live records in memory, and finds them by key, by id or by dot. A record is live until another record
  * replaces it, and its dot is its author and sequence number. A key usually has one live record, but it has several
- * after conflicting writes. This class does not decide which records replace which. Its caller, live-records.ts, does
- * that.
+ * after conflicting writes. The caller, live-records.ts, decides which records replace which.
  *
- * This folder exists to keep millions of records in little memory, mostly outside the JavaScript heap. A record with a
- * key of 20 bytes takes about 130 bytes in addition to its value. As objects, it would take ten times as much.
+ * This folder keeps millions of records in little memory, mostly outside the JavaScript heap. As objects, the records
+ * would have ten times as much overhead. The other main file of the folder is merkle-trie.ts.
  *
  * A lookup passes through these parts:
  *
- * - record-index.ts maps a fingerprint (a 32-bit hash) of a key, an id or a dot to a cell.
- * - key-cells.ts has one cell for each key, which lists the positions of the key's records.
+ * - record-index.ts maps a fingerprint (a 32-bit hash) of a key, an id or a dot to a cell number. Several entries may
+ *   share a fingerprint, and a cursor steps through them.
+ * - key-cells.ts has one cell for each key, which lists the memory positions of the key's records.
  * - packed-records.ts holds the records at those positions in a compact encoding, and unpacks them into objects.
- * - live-record-cache.ts keeps a few unpacked records for reuse.
+ * - live-record-cache.ts keeps the unpacked records of the most recently used key, and of keys with conflicts.
  *
- * The other main file of this folder is merkle-trie.ts, which computes the Merkle root of the records.
- *
- * A few more terms are used below. A record's serial number is its position in the store on disk. A large record keeps
- * its body on disk (record-bodies.ts), and a stub is an object for a large record whose body has not been read. A key's
- * path is its hash. Several entries of an index may share a fingerprint, and a cursor steps through those entries.
+ * A large record keeps its body on disk (record-bodies.ts). A stub is such a record whose body has not been read.
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
@@ -54,7 +50,7 @@ import { UnsealedRecords } from './unsealed-records.ts';
 
 /** No cell has this number. */
 const NO_CELL = 0;
-/** The measured memory that a record takes for its index entries, its cell, its Merkle trie entry and V8's overhead. */
+/** The measured memory that one record takes outside its packed bytes: in the indexes, its cell and the Merkle trie. */
 const INDEX_BYTES_PER_RECORD = 134;
 /** One UTF-16 code unit of a string takes at most this many bytes in UTF-8. */
 const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
@@ -73,7 +69,7 @@ interface RecordLocation {
 /** The intermediate results of looking up a key. */
 interface KeyLookup {
   readonly key: string;
-  /** The hash of the key, in hex. */
+  /** The hash of the key, in hex. It is called a path, because it locates the key in the Merkle trie. */
   readonly path: string;
   readonly pathFingerprint: number;
   /** The key's cell, or `NO_CELL` if no search has found it yet. */
@@ -156,13 +152,16 @@ export class RecordStore {
     return { recordCount: this.count, heldBytes, liveBytes, indexBytes };
   }
 
-  /** Adds a record that the store does not have yet. Any other records of its key remain. */
+  /**
+   * Adds a record that the store does not have yet. Any other records of its key remain.
+   *
+   * @param serial The record's serial number, which is its position in the store on disk.
+   */
   put(serial: number, record: SignedRecord): void {
     const { key } = record;
     const cachedRecords = this.#cache.findIfLastKey(key);
     const lookup = this.#getKeyLookup(key);
-    // If the cache already shows that the key has no records, the search for its cell is skipped.
-    // Otherwise `#findCell` also stores the cell in `lookup.cell`, where the code below reads it.
+    // The cache may already show that the key has no records, which saves the search.
     const isNewKey = cachedRecords?.length === 0 || this.#findCell(key) === NO_CELL;
 
     const position = this.#packedRecords.add(serial, record);
@@ -171,6 +170,7 @@ export class RecordStore {
       this.#index.byPath.add(lookup.pathFingerprint, lookup.cell);
       this.#keyOrder.add(lookup.cell);
     } else {
+      // `#findCell` has set `lookup.cell`.
       const existingPositions = this.#cells.listPositions(lookup.cell);
       this.#cells.setPositions(lookup.cell, [...existingPositions, position]);
     }
@@ -238,14 +238,14 @@ export class RecordStore {
   }
 
   /**
-   * Notes that a record in the store is a draft, which means that this node wrote it and has not signed it yet. Until
-   * `onDraftsSealed` is called, all lookups return the given object, so that their callers later see its signature.
+   * Notes that a record in the store is a draft, which this node has written but not signed yet. Lookups return this
+   * very object until `onDraftsSealed` is called. The signature is later added to the object, so every caller sees it.
    */
   markDraft({ serial, record }: StoredDraft): void {
     this.#unsealedRecords.add({ serial, record, cell: this.#findCell(record.key) });
   }
 
-  /** Stores the seals (signatures and proofs) of all drafts. Call this after all drafts have been signed. */
+  /** Stores the seal (the signature data) of each draft. Call this after all drafts have been signed. */
   onDraftsSealed(): void {
     for (const { serial, cell, record } of this.#unsealedRecords.drain()) {
       for (const position of this.#cells.listPositions(cell)) {
@@ -268,9 +268,9 @@ export class RecordStore {
   /**
    * Builds the indexes for the records that were added with `load`, and regularly lets other work run.
    *
-   * @returns The records that have the same key as an earlier record, oldest first. The caller must iterate over all of
-   *   them and add back those that are still live, because the store is inconsistent until then. Each record is
-   *   unpacked and removed only when the iteration reaches it, since there may be too many to hold as objects.
+   * @returns The duplicates, oldest first. A duplicate has the same key as an earlier record. Iterating removes each
+   *   duplicate from the store, one at a time to save memory. The caller must iterate to the end, and add back those
+   *   that are still live. The store is inconsistent until then.
    */
   *finishLoading(): CooperativeTask<Iterable<StoredRecord>> {
     const possibleDuplicateCells = yield* this.#index.finishLoading();
@@ -333,8 +333,8 @@ export class RecordStore {
   /**
    * Works like `getLiveRecords`, but may return stubs for large records, so that their bodies need not be read.
    *
-   * @param storedForm The stored form (stored-form.ts) of any record of this key. It contains the key's hash, which
-   *   then does not have to be computed.
+   * @param storedForm The bytes of any record of this key, in the format on disk. They contain the key's hash, which
+   *   saves computing it.
    */
   getLiveRecordsOrStubs(key: string, storedForm?: Buffer): readonly SignedRecord[] {
     if (storedForm !== undefined) {
@@ -355,9 +355,7 @@ export class RecordStore {
     return this.#findCell(key) !== NO_CELL;
   }
 
-  /**
-   * Returns whether the key's winning record is a value and not a tombstone. A single record is not unpacked for this.
-   */
+  /** Returns whether the key's winning record is a value and not a tombstone. */
   hasValue(key: string): boolean {
     const cell = this.#findCell(key);
     if (cell === NO_CELL) return false;
@@ -389,7 +387,7 @@ export class RecordStore {
     return this.#locate(id) !== null;
   }
 
-  /** Returns the same result as `has(record.id)`, but is faster if the store has exactly these bytes. */
+  /** Returns the same result as `has(record.id)`. It is faster if the store has a byte-identical copy of the record. */
   hasRecord(record: SignedRecord): boolean {
     const { byId } = this.#index;
     const idFingerprint = this.#index.computeIdFingerprint(record.id);
@@ -399,7 +397,7 @@ export class RecordStore {
       }
     }
 
-    // The id does not cover the seal, so the store may have the same record with another seal, or without a seal.
+    // No copy is identical. A record with the same id may still exist, with another seal or with none.
     return this.has(record.id);
   }
 
@@ -469,9 +467,9 @@ export class RecordStore {
   }
 
   /**
-   * Performs one step of a scan over all keys, and returns the large records that the step finds. The scan visits the
-   * keys in the order of their fingerprints, one fingerprint in each step. The store may change between steps. The scan
-   * still visits every key that exists throughout the scan exactly once.
+   * Performs one step of a scan over all keys, and returns the large records that the step finds. Each step covers one
+   * fingerprint, in ascending order. The store may change between steps. A key that exists during the whole scan is
+   * visited exactly once.
    *
    * @param scanCursor Pass 0 to start a scan, and then the `nextCursor` of the previous step.
    * @returns null if the scan is complete.
@@ -512,7 +510,7 @@ export class RecordStore {
     return this.#cells.listPositions(cell).every((position) => this.#packedRecords.isTombstone(position));
   }
 
-  /** Returns the records of a key that is not the cache's last key, with the winning record first, and caches them. */
+  /** Reads the records of a key and caches them. The winning record comes first. */
   #readKeyRecords(key: string, form: RecordForm): readonly SignedRecord[] {
     const cell = this.#findCell(key);
     if (cell === NO_CELL) return this.#cache.remember(key, []);

@@ -1,26 +1,24 @@
 /**
- * Stores the seals of the records in memory, in a way that lets records share their common parts.
+ * Stores the seals of the records in memory, so that records share their common parts.
  *
- * An author signs records in groups called commits. A record's seal consists of the commit's signature and of the path
- * from the record to the root of the commit's Merkle tree (../log/commit.ts). The seals of one commit therefore have
- * the same header, and their paths overlap. This file stores the tree instead of the separate paths. A record then
- * needs 68 bytes and its share of the header, which is about the size of one signature.
+ * An author signs records in groups called *commits*. A record's *seal* consists of the commit's signature, and of the
+ * path from the record to the root of the commit's Merkle tree. The paths of one commit overlap, so this file stores
+ * the tree instead of the separate paths. A record then needs about 68 bytes.
  *
  * There are two kinds of items:
  *
  *     header   the hash of the previous commit (32 bytes), the signature (64 bytes), the number of records (u32)
  *     pair     the hashes of two sibling nodes (32 bytes each), a state word (u32)
  *
- * A link is a number that points to a header or to one side of a pair. Each record holds a link to its own leaf. A
+ * A *link* is a number that points to a header or to one side of a pair. Each record holds a link to its own leaf. A
  * pair's state word holds the link to its parent node, or to the header if the parent is the root. A seal is read by
  * following these links upwards, and collecting the hash on the opposite side of each pair.
  *
- * The top two bits of the state word show which sides of the pair are in use, which means that a record's path passes
- * through them. The hash on one side is valid only while the other side is in use. A pair is freed when neither side is
- * in use, so a commit shrinks to what its remaining records need.
+ * A side of a pair is *in use* if a record's path passes through it. The top two bits of the state word record this. A
+ * path through the left side supplies and needs only the right hash, and vice versa. A pair is freed when neither side
+ * is in use.
  *
- * Items are shared only among records of the same commit that are added directly after each other. Such records usually
- * arrive together. A record that arrives on its own gets its own pairs and header.
+ * Records of a commit share items only if they are added directly after each other, which is the usual case.
  */
 import {
   getParentIndex,
@@ -210,8 +208,8 @@ export class SealStore {
   }
 
   /**
-   * Returns the current commit's pair at this position if the given side is free, and otherwise `NO_PAIR`. The side can
-   * only be in use if the same seal has been added before.
+   * Returns the current commit's pair at this position if the given side is free, and otherwise `NO_PAIR`. The side is
+   * already in use if the same seal is added twice.
    */
   #findShareablePair(treePosition: number, side: number): number {
     const pair = this.#currentPairsByTreePosition[treePosition] ?? NO_PAIR;

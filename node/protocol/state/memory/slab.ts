@@ -23,8 +23,8 @@ const NEXT_FREE_ITEM_WORD = 0;
 export class Slab {
   readonly #wordsPerItem: number;
   /**
-   * The low bits of an item's number are its index within its chunk, and the other bits are the chunk's index. This is
-   * the number of low bits.
+   * A full chunk holds 2 to the power of this many items. With the value 10, for example, the low 10 bits of an item's
+   * number are its index within the chunk, and the remaining bits select the chunk.
    */
   readonly #itemsPerChunkLog2: number;
   /** Extracts an item's index within its chunk from the item's number. */

@@ -24,8 +24,9 @@
  *
  * The byte 0x01 and the digests are exactly the input of the inner node's hash, so they can be hashed in place.
  *
- * There is at most one inner node for every 23 entries, so the trie takes less than 100 bytes for each entry. A key
- * with conflicting records has several ids. Conflicts are rare, so their ids are kept in an ordinary map.
+ * Including its share of the inner nodes, an entry takes less than 100 bytes.
+ *
+ * A key with conflicting records has several ids. Conflicts are rare, so their ids are kept in an ordinary map.
  */
 import type { RecordId } from '../../ids.ts';
 import { TRIE_FAN_OUT, type TrieEntry } from '../merkle.ts';
@@ -67,7 +68,7 @@ const INNER_NODE_BYTES = 588;
 /** A mask with one bit set for each child. `TRIE_FAN_OUT` is the number of children, 16. */
 const ALL_STALE_MASK = (1 << TRIE_FAN_OUT) - 1;
 
-// With these numbers of items, a chunk of either slab takes about 140 KiB.
+// A chunk holds 2^11 entries or 2^8 inner nodes. Either kind of chunk takes about 140 KiB.
 const ENTRIES_PER_CHUNK_LOG2 = 11;
 const INNER_NODES_PER_CHUNK_LOG2 = 8;
 

@@ -97,6 +97,7 @@ export class TrieStructure {
     const bucket = getVisitedSubtree(depth);
     this.#searchBucket(bucket, source.words, wordOffset);
     const { matchingEntry, previousEntry, nextEntry, bucketSize } = searchResult;
+    // `always` asserts an invariant.
     always(bucketSize <= MAX_BUCKET_ENTRIES, 'a bucket of the trie has at most 16 entries');
 
     if (matchingEntry !== NO_ENTRY) {
@@ -284,6 +285,7 @@ export class TrieStructure {
       const ancestor = getVisitedSubtree(depth);
       if (this.#nodes.getEntryCount(ancestor) > MAX_BUCKET_ENTRIES) continue;
 
+      // `sometimes` only marks this case for the tests' coverage report.
       sometimes(true, 'a subtree of the trie shrinks to a bucket');
       const bucket = this.#flattenSubtree(ancestor, NO_ENTRY);
       this.#replaceSubtree(source, wordOffset, depth, bucket);

@@ -9,7 +9,7 @@ import { findFirstIndex } from '../binary-search.ts';
 import type { StoredDraft } from '../write.ts';
 
 export interface UnsealedRecord extends StoredDraft {
-  /** The number of the memory cell in which the store lists all records of the draft's key (key-cells.ts). */
+  /** Identifies the place in memory where the store keeps the records of the draft's key (see key-cells.ts). */
   readonly cell: number;
 }
 

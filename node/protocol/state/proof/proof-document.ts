@@ -218,9 +218,8 @@ function findSignatureProblem(signedRoot: SignedRoot, expectedSigner: NodeId | n
  * Checks that a correct merge could have produced this list: no record appears twice, no value is replaced by another
  * record in the list, and the records are in descending merge order. `isCovered(a, b)` means that `b` replaces `a`.
  *
- * A tombstone (the record of a delete, whose value is null) may be in the list even if another record replaces it. A
- * malicious member's record may replace the tombstone but not the deleted value. An honest node then has to keep the
- * tombstone (see ../replacement-checker.ts).
+ * A replaced tombstone (the record of a delete, whose value is null) is allowed. An honest node keeps such a tombstone
+ * if the deleted value would otherwise come back (see ../replacement-checker.ts).
  *
  * @returns A sentence that explains the problem, or null if there is none.
  */

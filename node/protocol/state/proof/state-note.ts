@@ -75,7 +75,7 @@ export function readStateNote(note: string): StateNote {
   const match = NOTE_PATTERN.exec(text);
   if (match === null) throw new CodecError('malformed state note');
 
-  // The first two elements are the whole match and the peer id. The last two are undefined without a `log` line.
+  // `slice` skips the whole match and the peer id. Without a `log` line, `sequence` and `encodedHead` are undefined.
   const [size, encodedRoot = '', timestamp, sequence, encodedHead] = match.slice(2);
   const rootBytes = parseCanonicalBase64(encodedRoot, 'the root', HASH_BYTES);
   const root = Buffer.from(rootBytes).toString('hex') as Digest;
