@@ -44,7 +44,7 @@ ENV NODE_ENV=production \
 EXPOSE 8000 9000
 USER 1000:1000
 STOPSIGNAL SIGTERM
-# This page needs no token, and answers 200 once the node has started. A check costs 20 ms of a core. Most of that is
+# This page needs no token, and returns 200 once the node has started. A check costs 20 ms of a core. Most of that is
 # the engine starting a process in the container, so checks are rare.
 HEALTHCHECK --interval=30s --timeout=3s --start-period=20s --retries=3 \
   CMD ["bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/$AETHEL_HTTP_PORT \

@@ -45,7 +45,7 @@ step test-full full test-programs 'the claims hold at full volume: fuzzers, kill
   'npm run test:full'
 step cosign full '' 'cosign, a foreign verifier, accepts an evidence pack' \
   'use_cosign; npm test -- gate/test/lab/cosign'
-step simulations full '' 'twenty simulated nodes keep the promises, and simulated liars harm nobody' \
+step simulations full '' 'twenty simulated nodes keep the promises, and simulated malicious members harm nobody' \
   'npm run sim -- swarm --seeds 30 --nodes 20 --seconds 30
   npm run sim -- swarm --seeds 30 --nodes 20 --seconds 30 --full-mesh-max 16
   npm run sim -- liars --seeds 200'
@@ -53,7 +53,7 @@ step lint-ci full docker 'the workflows and the scripts of CI are well-formed' \
   'require_micromamba; npm run test:system -- test/ci/lint'
 step templates full docker 'action.yml and gitlab.yml work with Node 20 and npm 10' \
   'npm run test:system -- test/ci/steps'
-step projects full docker 'the lab judges projects that it does not know' \
+step projects full docker 'the lab checks projects that it does not know' \
   'npm run test:system -- chaos/test/targets gate/test/compose-target'
 step lab-defects full docker 'the lab notices defects between itself and a target' \
   'npm run test:system -- gate/test/defects'
@@ -137,7 +137,7 @@ run_with_evidence() {
   signer=$(npm run --silent chaos -- pack latest --key "$key" --out "$pack" | tail -n 1)
 
   npm run --silent chaos -- verify "$pack" --trust "$signer" || verify_status=$?
-  # Code 2 means that a run ended early, such as an unsupported one. The lab's own code has already judged that.
+  # Code 2 means that a run ended early, such as an unsupported one. The lab's own code has already checked that.
   if [ "$verify_status" -ne 0 ] && [ "$verify_status" -ne 2 ]; then return "$verify_status"; fi
   return "$lab_status"
 }

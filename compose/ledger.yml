@@ -2,7 +2,7 @@
 #
 #   docker compose -p aethel-ledger -f docker-compose.yml -f compose/ledger.yml up --build --scale node=5
 #
-# On 127.0.0.1, north's processes answer at 8100 and 8102, and south's at 8101 and 8103. This prints their token:
+# On 127.0.0.1, north's processes listen on 8100 and 8102, and south's at 8101 and 8103. This prints their token:
 #
 #   docker compose -p aethel-ledger exec north-1 cat /ledger/north/token
 #

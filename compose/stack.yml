@@ -49,8 +49,8 @@ services:
     stop_grace_period: 10s
     # Swarm has one check for three purposes: an update waits for it, DNS lists only tasks that pass it, and a task that
     # fails it is replaced. So a node must be ready once, unless DNS lists nobody whom it could reach. From then on it
-    # only has to answer, because a restart does not help a node that is cut off. Docker answers at once if it
-    # lists a task, and else asks the machine's resolver. So a look-up that takes too long also means nobody.
+    # only has to respond, because a restart does not help a node that is cut off. Docker responds at once if it
+    # lists a task, and else queries the machine's resolver. So a look-up that takes too long also means nobody.
     healthcheck:
       test:
         - CMD

@@ -9,6 +9,9 @@
  * - A lung is one of a node's two transports, P2P or HTTP.
  * - A node's mode names the lung that currently carries its data.
  * - A node's root is the Merkle root of its records. Nodes with equal roots hold the same records.
+ *
+ * This folder holds the demo, in which visitors inject faults into a running cluster and watch it react. Start with
+ * server/main.ts for the program, room/model.ts for the data that it shows, and page/app.tsx for the web page.
  */
 import type {
   RecordOrigin,

@@ -1,6 +1,9 @@
 /**
  * Implements `npm run check`, which runs the static checks and the quick tests that every change must pass. Each check
  * is called a part, and can be run alone. `npm run check -- --help` lists the parts.
+ *
+ * This folder holds the scripts that check, build and release the project. Read this file first, and then build.ts and
+ * release.ts.
  */
 import { spawnSync } from 'node:child_process';
 import { Argument, Command } from 'commander';

@@ -2,6 +2,10 @@
  * Checks that network faults block exactly the connections that they are meant to block. A probe is an attempt to
  * connect from one node to a port of another node, and the probe matrix is the set of these attempts for all pairs of
  * nodes. Backends use the result as evidence that a fault has taken effect or has been healed.
+ *
+ * This folder holds the backends, which run nodes and apply faults to them, and the helpers that they share. Start with
+ * ./docker/cluster.ts for containers, ./proxy/proxy.ts for the proxy between nodes, and ./reaper.ts for the clean-up
+ * after the lab is killed.
  */
 import type { EvidenceCheck } from '../core/fault.ts';
 

@@ -3,6 +3,9 @@
 #   OFFICIAL   the system's official image
 #   PROGRAM    if that image has no shell: the path of the program in it
 #   BASE       if set, the build installs Debian's PACKAGES on this image, and needs no official one
+#
+# This folder holds example targets for other systems, and the scenarios that they share. Start with etcd/ for a
+# database, or with shop/ for an application with several services.
 ARG OFFICIAL=scratch
 ARG PROGRAM
 ARG BASE

@@ -4,6 +4,9 @@
  *
  * A claim is a property that a test scenario requires of the system under test. A call is one request of a client,
  * together with its outcome.
+ *
+ * This folder holds clients and checkers that work with any system. Start with ./adapter/index.ts for the built-in
+ * workload, or with ./custom/index.ts for workloads that users write.
  */
 import { z } from 'zod';
 import { createFinding, requireCoverage } from '../core/checker.ts';

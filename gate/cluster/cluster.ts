@@ -4,6 +4,9 @@
  * talk to them.
  *
  * Three backends implement these interfaces: ./containers/, ./processes/ and ./simulated/.
+ *
+ * This folder starts and controls the clusters under test. Read ./open.ts next, which starts a cluster on one of the
+ * backends.
  */
 import type { Cluster, ClusterNode, ClusterOptions } from 'aethel-chaos/plugin';
 import type { BankSetup } from './bank.ts';

@@ -1,3 +1,7 @@
+/**
+ * This folder describes the lattice (our key-value cluster) and the ledger as plain compose projects for the lab.
+ * Start with ./lattice/target.yml, which this file tests, and then read ./ledger/sweep.yml.
+ */
 import path from 'node:path';
 import { readTarget } from '../../chaos/compose/compose-target.ts';
 

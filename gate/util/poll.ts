@@ -1,4 +1,9 @@
-/** Repeats a check until it succeeds or a time limit has passed. The gate's tests use this instead of fixed sleeps. */
+/**
+ * Repeats a check until it succeeds or a time limit has passed. The gate's tests use this instead of fixed sleeps.
+ *
+ * This folder holds the gate's general helpers, which the lab does not export. Start with this file for waiting,
+ * ./errors.ts for errors, ./json.ts for parsing, or ./random.ts for random choices.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Time } from 'aethel-chaos/plugin';
 

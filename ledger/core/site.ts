@@ -20,6 +20,9 @@
  *
  * A site that needs more money writes a *request* into its chain. The peer responds with a *grant* in its own chain,
  * and the first site then records a *credit*.
+ *
+ * This is the main file of the folder, which is the ledger's pure core. Read schema.ts next for the data, draft.ts for
+ * the rules of payments, and proposer.ts for the voting.
  */
 import assert from 'node:assert/strict';
 import { createInitialSnapshots, Book, type RetainedEntry, type BookSnapshot } from './book.ts';

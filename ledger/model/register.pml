@@ -2,6 +2,9 @@
  * How the processes of one site agree on its entries (core/proposer.ts). `npm run test:system -- ledger/test/model` searches
  * every interleaving. A process may stand still for any time, which covers cuts, crashes and late messages; a restart
  * is a process that starts late. A read and a write with If-Match are one atomic step. It does not check progress.
+ *
+ * This folder holds the ledger's models for the model checker Spin. Read this file first, and then escrow.pml, which
+ * models the rules for money.
  */
 #ifndef WITNESSES
 #define WITNESSES 3

@@ -1,6 +1,9 @@
 /**
  * Contains the workarounds for the node's HTTP server that depend on undocumented parts of node:http. The tests in
  * http-server.test.ts fail if a new version of Node.js changes any of those parts.
+ *
+ * This folder keeps code that needs undocumented parts of Node.js apart from the rest of the node. Start with this
+ * file, which is its only module.
  */
 import { IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';

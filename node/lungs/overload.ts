@@ -5,6 +5,9 @@
  * upwards, it counts as overloaded. The functions in this file use the multiplier to lengthen timeouts and to reduce
  * concurrency. Without them, many nodes that share a few processors never connect. Each node would dial all others, and
  * time out before the responses arrive.
+ *
+ * This folder holds the two lungs, each of which works without the other, and the helpers that they share. Start with
+ * p2p/p2p-lung.ts or http/http-lung.ts.
  */
 import type { Clock } from '../ports.ts';
 import { OVERLOADED_MULTIPLIER } from '../protocol/local-health.ts';

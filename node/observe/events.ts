@@ -8,6 +8,9 @@
  * - A lung is one of the node's two transports, P2P or HTTP.
  * - A root is the Merkle hash of a node's state.
  * - A sibling is a value that lost a conflict between concurrent writes, and is kept beside the winner.
+ *
+ * This folder holds what operators use to observe a node: events, logs, metrics and traces. Read this file first, and
+ * then logger.ts, metrics.ts and traces.ts.
  */
 import type { Clock, Logger } from '../ports.ts';
 import type { TimestampedEvent, LatticeEvent, LungName } from '../protocol/events.ts';

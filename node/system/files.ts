@@ -1,6 +1,9 @@
 /**
  * Creates and replaces small files, such as keys, atomically. A full disk, a killed process or a power loss does not
  * leave a half-written file behind.
+ *
+ * This folder holds helpers for files, timers and the process. Start with this file and file-lock.ts for files,
+ * timers.ts for timers, or end-process.ts for ending the process.
  */
 import { randomBytes } from 'node:crypto';
 import {

@@ -1,6 +1,9 @@
 /**
  * Declares the parts of the package sodium-native (bindings for the cryptography library libsodium) that the node uses.
  * The package has no types of its own. Its functions write their results into buffers that the caller provides.
+ *
+ * This folder declares the types that packages and Node.js lack. Each file is named after the module that it describes,
+ * so start with the file for the module that you use.
  */
 declare module 'sodium-native' {
   const sodium: {

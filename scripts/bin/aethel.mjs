@@ -2,6 +2,8 @@
 /**
  * Implements `npx aethel` (the node and its commands) in a checkout of this repository. npx starts this file on
  * whichever Node.js the user has, so launch.mjs is used to run the real program on the version that the project pins.
+ *
+ * This folder holds the programs that npx starts in a checkout. Read this file first, and then ../launch.mjs.
  */
 import { fileURLToPath } from 'node:url';
 

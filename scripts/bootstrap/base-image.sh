@@ -107,7 +107,7 @@ check_machine() {
   esac
   [ "$(id -u)" -eq 0 ] || die "$EXIT_UNSUITABLE" "needs root (debootstrap): sudo $0"
   if ! { have node && have npm; }; then die "$EXIT_UNSUITABLE" 'needs node and npm to fetch the pinned Node binary'; fi
-  engine_answers || die "$EXIT_UNSUITABLE" 'no Docker engine answers; run scripts/bootstrap/docker-engine.sh first'
+  engine_answers || die "$EXIT_UNSUITABLE" 'no Docker engine responds; run scripts/bootstrap/docker-engine.sh first'
   [ -r "$CA_BUNDLE" ] ||
     die "$EXIT_UNSUITABLE" "cannot read the certificates in $CA_BUNDLE; set AETHEL_CA_BUNDLE to the right file"
 }

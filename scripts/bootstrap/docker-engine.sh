@@ -1,13 +1,16 @@
 #!/usr/bin/env bash
 # A working Docker engine, Compose 2 and buildx on a Debian machine that has none.
 #
-# Bookworm ships Docker 20.10 and Compose 1, too old for this repository's compose files. Trixie's packages ask for
+# Bookworm ships Docker 20.10 and Compose 1, too old for this repository's compose files. Trixie's packages require
 # nothing newer than libc 2.34, so they install on bookworm. They come from an apt source that is pinned to exactly
 # those four packages: nothing else of trixie can be installed or upgraded by accident. What they depend on (containerd,
 # runc, tini, iptables) comes from the machine's own release.
 #
-# The script checks what works (does `docker info` answer?), not which packages are installed. So running it again
+# The script checks what works (does `docker info` respond?), not which packages are installed. So running it again
 # changes nothing, and neither does running it on a machine that already has Docker.
+#
+# This folder holds helpers for machines without Docker, a registry or Wine. Start with this script, then read
+# base-image.sh for the base images, and wine.sh for Wine.
 set -euo pipefail
 
 readonly EXIT_FAILED=1 EXIT_USAGE=2 EXIT_UNSUITABLE=3
@@ -19,7 +22,7 @@ readonly APT_PIN=/etc/apt/preferences.d/aethel-docker
 
 PIDFILE=${AETHEL_DOCKERD_PIDFILE:-/run/aethel-dockerd.pid}
 LOGFILE=${AETHEL_DOCKERD_LOG:-/var/log/aethel-dockerd.log}
-WAIT_S=${AETHEL_DOCKERD_WAIT_S:-60} # measured: the socket answers after 1–5 s; the rest is for slow disks
+WAIT_S=${AETHEL_DOCKERD_WAIT_S:-60} # measured: the socket responds after 1–5 s; the rest is for slow disks
 
 usage() {
   cat <<TEXT
@@ -90,7 +93,7 @@ at_least() {
 
 install_missing() {
   local packages=()
-  # An engine that answers may be elsewhere (DOCKER_HOST, a socket of the host): then only the plugins are missing.
+  # An engine that responds may be elsewhere (DOCKER_HOST, a socket of the host): then only the plugins are missing.
   if ! engine_answers && ! engine_installed; then packages+=(docker.io docker-cli); fi
   if ! have docker && [[ " ${packages[*]-} " != *' docker-cli '* ]]; then packages+=(docker-cli); fi
   compose_works || packages+=(docker-compose)
@@ -187,7 +190,7 @@ link_plugins() {
 
 start_engine() {
   if [ -n "${DOCKER_HOST-}" ]; then
-    die "$EXIT_FAILED" "no engine answers at DOCKER_HOST=$DOCKER_HOST; start it, or unset DOCKER_HOST to start one here"
+    die "$EXIT_FAILED" "no engine responds at DOCKER_HOST=$DOCKER_HOST; start it, or unset DOCKER_HOST to run one here"
   fi
   have dockerd || die "$EXIT_FAILED" 'dockerd is not in PATH'
   if [ -d /run/systemd/system ] && systemctl cat docker.service >/dev/null 2>&1; then
@@ -220,7 +223,7 @@ wait_for_engine() {
     fi
     if [ $SECONDS -ge $deadline ]; then
       [ -z "$1" ] || tail -n 20 "$LOGFILE" >&2
-      die "$EXIT_FAILED" "no engine answered within $WAIT_S s"
+      die "$EXIT_FAILED" "no engine responded within $WAIT_S s"
     fi
     sleep 0.2
   done

@@ -10,6 +10,8 @@
  * - No line of prose or code is longer than 120 characters (line-widths.ts).
  *
  * `npm run docs` runs this file with `--write`, which rewrites the generated pages before the checks.
+ *
+ * This folder generates and checks the documents. Read pages.ts next.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,9 @@
 /**
  * Parses the input of `npm run twin` (../twin.ts), the script that runs two nodes on this machine. The input consists
  * of the command line and the nodes' `.env` files. This file does no I/O.
+ *
+ * This folder holds the parts of that script. Read ../twin.ts first, which uses this file, node-process.ts and
+ * replication-check.ts.
  */
 import { parseArgs } from 'node:util';
 import dotenv from 'dotenv';

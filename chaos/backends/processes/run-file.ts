@@ -2,6 +2,9 @@
  * Manages the temporary directories of the chaos lab. Each directory contains a *run file* with the process ids of the
  * lab and of the nodes that it has started. If the lab is killed, `chaos clean` uses these files to find the processes
  * and directories that are left.
+ *
+ * This folder cleans up after runs whose nodes are plain processes. Read this file first, and then ./abandoned-run.ts,
+ * which resumes frozen nodes.
  */
 import {
   existsSync,

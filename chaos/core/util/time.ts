@@ -2,6 +2,9 @@
  * Defines the clock of a run. A run with real nodes uses the machine's clock, and a run in the simulator uses a virtual
  * clock. All code in the lab that waits or reads the time uses this interface, so the same code works with containers,
  * with processes and in the simulator.
+ *
+ * This folder holds small general helpers of the lab, with one subject in each file. Start with this file and
+ * ./poll.ts, which waits for a condition.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 

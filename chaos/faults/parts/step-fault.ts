@@ -1,6 +1,9 @@
 /**
  * Provides `StepFault`, which builds a complete fault from four simple steps: inject the fault, check that it is in
  * effect, lift (undo) it, and check that it is gone. Built-in faults and plug-ins both use it.
+ *
+ * This folder holds the parts from which the kinds of fault are built. Read this file first, then ./process-fault.ts
+ * for faults on a whole process, and ./composite-fault.ts for faults on several nodes.
  */
 import { poll } from '../../core/util/poll.ts';
 import { createEvidence } from '../../core/fault.ts';

@@ -7,6 +7,9 @@
  * - The `bank` is the hardened set-up with an operator, tokens and TLS (../bank.ts).
  * - A guest is an added node with a different program or different settings.
  * - The `preparation` lists what the planned faults need from the start, such as adjustable clocks or virtual disks.
+ *
+ * This is the main file of the folder, which is the backend for containers. Read ./node.ts next for a single node, and
+ * ./image.ts for the Docker images.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

@@ -15,6 +15,9 @@
  *    the other direction or through a third node.
  *
  * All times are milliseconds on the history's clock.
+ *
+ * This folder holds the checkers of the nodes' modes, traffic and reaction times. Read this file first, then
+ * ./write-delivery.ts for the delivery of writes, and ./budgets.ts for the time limits.
  */
 import { createFinding, LAB_EVENTS, requireCoverage, createUnknownFinding } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, InferOp, Violation } from 'aethel-chaos/plugin';

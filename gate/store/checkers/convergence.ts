@@ -4,6 +4,9 @@
  *
  * The roots in the final states may differ again, because each node purges its tombstones (the records of deletes) on
  * its own schedule.
+ *
+ * This folder holds the checkers of the workload `store` that are not part of the model in ../model/. Read this file
+ * first, then ./availability.ts for whether nodes keep serving, and ./honest-root.ts for their Merkle roots.
  */
 import { hash } from 'node:crypto';
 import { createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';

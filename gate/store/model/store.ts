@@ -15,6 +15,9 @@
  * - A watch is a stream of change events. The watch client works in rounds. It ends each round by writing a marker key
  *   and waiting for that key's event. One call in the history is one round.
  * - If concurrent writes conflict, a node keeps them all. One is the winner, and the others are losers.
+ *
+ * This is the main file of the folder, which holds that model. Read ./properties.ts next for what is checked, and then
+ * ./key.ts.
  */
 import { CallTracker, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugin';

@@ -1,4 +1,6 @@
 # Our own ledger. It has no gate here: `npm run chaos -- sweep --target gate/targets/ledger/sweep.yml`.
+#
+# This folder describes the ledger as a target of the lab. Read this file first, and then workload.js for the payments.
 name: ledger
 compose: [../../../docker-compose.yml, ../../../compose/ledger.yml]
 services:

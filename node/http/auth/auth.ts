@@ -13,6 +13,9 @@
  * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. A read without a token is
  * refused if its Host header has an unknown name. This prevents DNS rebinding, in which an attacker points the domain
  * of a web page at this node's address.
+ *
+ * This is the main file of the folder. Read tokens.ts next for tokens and their rights, and read-rights.ts for reads
+ * that are limited to key prefixes.
  */
 import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';

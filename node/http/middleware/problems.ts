@@ -4,6 +4,9 @@
  *
  * Routes throw an `HttpProblem` for expected failures. Any other error is translated here, so that all error responses
  * have the same format and reveal no internal details.
+ *
+ * This folder holds the Express middleware that the routes share. Read this file first, then methods.ts for unsupported
+ * HTTP methods, and security-headers.ts for the headers of every response.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorRequestHandler, RequestHandler } from 'express';

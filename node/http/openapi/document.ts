@@ -6,6 +6,8 @@
  * The node serves the document at `/openapi.json`. docs/reference/http.md is also generated from the document, so every
  * description must make sense on its own.
  *
+ * This is the main file of the folder, which describes the API. Read calls.ts next.
+ *
  * @see https://spec.openapis.org/oas/v3.1.0
  */
 import * as z from 'zod';

@@ -1,6 +1,9 @@
 /**
  * Defines the limits and the zod schemas of fields that several requests and responses of the HTTP API share. The text
  * of each `describe` call appears in the OpenAPI document. ../schemas.ts exports all schemas of this folder.
+ *
+ * This folder defines the shapes of the API's requests and responses. Read requests.ts next for the requests, and
+ * state.ts, node.ts and log.ts for the responses.
  */
 import * as z from 'zod';
 

@@ -14,6 +14,9 @@
  *   4  held      Lists the 32-byte ids of records that the reader already has. This part replaces those records when
  *                an interrupted backup is resumed.
  *   5  omitted   Contains a JSON list of keys for which a record is missing, because the node could not read it.
+ *
+ * This is the main file of the folder, which defines backups and checks their content. Read content.ts next for
+ * verifying a backup, and scan.ts for salvaging a damaged one.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';

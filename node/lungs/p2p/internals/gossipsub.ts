@@ -5,6 +5,9 @@
  *
  * In gossipsub, the "mesh" of a topic is the set of peers to which a node forwards the messages of that topic.
  *
+ * This folder holds the code that depends on undocumented parts of libp2p. Read this file first, then muxer-limits.ts
+ * and negotiation.ts for the safeguards against hostile peers, and packet-cost.ts for two optimisations.
+ *
  * @see @libp2p/gossipsub, `gossipsub.ts`, `stream.ts`, `utils/time-cache.ts` and `score/message-deliveries.ts`
  */
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub';

@@ -4,6 +4,9 @@
  *
  * This loop replaces libp2p's own reconnection, which backs off for tens of seconds. After a network outage, this loop
  * reconnects to a peer within about a second.
+ *
+ * This is the main file of the folder, which tracks the addresses of members and dials them. Read address-book.ts next
+ * for when an address is due, and dial.ts for a single dial.
  */
 import type { Clock, Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';

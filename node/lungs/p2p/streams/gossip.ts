@@ -3,6 +3,8 @@
  * carries the members' acknowledgements back to the author.
  *
  * The other main files of this folder are heartbeats.ts and exchanges.ts.
+ *
+ * This folder implements the messages that peers send over their P2P connections. Read this file first.
  */
 import type { Logger } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
