@@ -200,7 +200,11 @@ describe('a node that forgets everything when it is killed', () => {
 
 it.each([
   ['overwrites', true, null],
-  ['ignores a second write', false, 'a key kept its first value after a second write'],
+  [
+    'ignores a second write',
+    false,
+    'a key kept its first value after a second write, before any fault was injected',
+  ],
 ])('a store that %s is known before any fault', async (_what, overwrites, problem) => {
   const values = new Map<string, string>();
   const store: Adapter = {

@@ -80,7 +80,7 @@ describe('a simulated node', () => {
     const store = client.createKeyValueClient();
     expect(await store.put('k', 1)).toMatchObject({ acks: 1 });
     await node.freeze();
-    await expect(client.fetchStatus()).rejects.toThrow('does not answer');
+    await expect(client.fetchStatus()).rejects.toThrow('does not respond');
     await expect(store.put('k', 2)).rejects.toMatchObject({ name: 'UnknownOutcomeError' });
     await node.thaw();
     await node.kill();

@@ -72,7 +72,7 @@ export class Expiries {
 
     const clusterTimeMs = getClusterTimeMs();
     if (clusterTimeMs === null)
-      return 'no other member has confirmed this node’s time since the node started';
+      return 'no other member has confirmed this node’s clock since the node started';
 
     const isAheadAndAlone =
       step.wallMs - clusterTimeMs > CLOCK_JUMP_THRESHOLD_MS && listOnlineMembers().length === 0;
