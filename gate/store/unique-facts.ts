@@ -145,11 +145,7 @@ export class UniqueFacts {
 
   /** Returns whether these facts, and all earlier facts of their writers, are readable on all other running nodes. */
   areReadableOnAllNodes(facts: readonly Fact[]): boolean {
-    return facts.every((fact) => {
-      const nodes = this.#dependencies.members.map((member) => member.node);
-      const readers = nodes.filter((node) => node.name !== fact.node && node.state === 'running');
-      return readers.every((reader) => this.#hasSeenUpTo(reader.name, fact));
-    });
+    return this.listNodesLacking(facts).length === 0;
   }
 
   /** Returns the names of the running nodes on which one of these facts, or an earlier fact, is not readable. */
