@@ -130,8 +130,8 @@ export function describeGateTotals(gate: CompletedGate): string {
   const scenarioVerdicts = attemptsWithoutReplays.flatMap(listScenarioVerdicts);
 
   const clusterText = `${nodeCount} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
-  // For example "5 simulated nodes, seed 7, in 42 s".
-  const setupAndDuration = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)} s`;
+  // Each sentence below appends the unit "s" itself, because the test of the translations searches for its text.
+  const setupAndSeconds = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
 
   const hasSharedVerdict = attemptsWithoutReplays.some(
     ({ verdict, results }) => verdict !== 'pass' && results.chapters !== undefined,
@@ -139,11 +139,11 @@ export function describeGateTotals(gate: CompletedGate): string {
   if (hasSharedVerdict) {
     const startedCount = scenarioVerdicts.filter((verdict) => verdict !== 'unsupported').length;
     const checkCounts = describeChecks(attemptsWithoutReplays);
-    return `${startedCount} of ${plannedCount} scenarios ran on ${setupAndDuration}; checks: ${checkCounts}`;
+    return `${startedCount} of ${plannedCount} scenarios ran on ${setupAndSeconds} s; checks: ${checkCounts}`;
   }
 
   const passedCount = scenarioVerdicts.filter((verdict) => verdict === 'pass').length;
-  return `${passedCount} of ${plannedCount} scenarios passed on ${setupAndDuration}`;
+  return `${passedCount} of ${plannedCount} scenarios passed on ${setupAndSeconds} s`;
 }
 
 /**
