@@ -243,7 +243,7 @@ describe('starting', () => {
       const { identityFrom, linked, realClock, Recorded, silentLogger, beaconOf } = kit;
       const make = async (seed, bootstrap) => {
         const identity = identityFrom(seed);
-        const modules = { identity, logger: silentLogger, clock: realClock, rng: Math.random };
+        const modules = { identity, logger: silentLogger, clock: realClock, random: Math.random };
         const options = { listen: ['${HERE}'], topic: 't', clusterKey: new Uint8Array(32), bootstrap };
         const lung = new P2pLung(modules, options);
         const recorded = new Recorded(lung, identity.id);
