@@ -9,8 +9,11 @@ const LIMIT_MS = 1_800_000;
 const FINDINGS = {
   'idle-error': /^The claim stays-up is violated/m,
   leak: /^The claim recovery is violated .*\bdb\b/m,
-  double:
-    /^The claim no-dup.*response is lost .*insert into orders\].*request is lost instead, 0 of (?!.*ECONNRESET)/ms,
+  double: new RegExp(
+    '^The claim no-duplicates is violated when the response is lost \\[[^\\n]*insert into orders\\]\\.\\n' +
+      '[^\\n]*When the request is lost instead, 0 of \\d runs fail\\.\\n(?!.*ECONNRESET)',
+    'ms',
+  ),
   'dual-write': /^The claim all-processed is violated .*(redis|insert into orders)/m,
   'stale-ip': /^The claim recovery is violated .*restarts at another IP address \[api\]/m,
 };

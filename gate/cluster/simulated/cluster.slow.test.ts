@@ -66,7 +66,10 @@ describe('a bug inside a node', () => {
     const { verdict, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
     expect(reasons.join()).toMatch(
-      /node\d exited unexpectedly with code 1\..* InvariantError: invariant broken: the top of the trie/,
+      new RegExp(
+        'node\\d exited unexpectedly with code 1\\. Its log ends with: ' +
+          'InvariantError: invariant broken: the top of the trie',
+      ),
     );
   });
 });
