@@ -42,5 +42,6 @@ export type {
   FaultContext,
   Item,
   NodeHandle,
+  Setup,
   Workload,
 } from '../workloads/custom/types.ts';

@@ -13,6 +13,7 @@
  *     await expect(lab).toPass();
  */
 import { AssertionError } from 'node:assert';
+import { randomUUID } from 'node:crypto';
 import { mergeTargetFields } from './target-fields.ts';
 import { InconclusiveError } from './inconclusive-error.ts';
 import { LabProcess, LabRun } from './lab-process.ts';
@@ -30,7 +31,15 @@ import type {
   TargetFields,
 } from './types.ts';
 import { createOutline } from '../workloads/custom/host.ts';
-import type { Check, CustomFault, Extensions, NodeHandle, Workload } from '../workloads/custom/types.ts';
+import type { ExtensionKind } from '../workloads/custom/host.ts';
+import type {
+  Check,
+  CustomFault,
+  Extensions,
+  NodeHandle,
+  Setup,
+  Workload,
+} from '../workloads/custom/types.ts';
 
 /**
  * Selects nodes. Each reference is a node object, the name of a node or of a service, or a role such as `leader`,
@@ -424,6 +433,25 @@ export class LabBuilder<CustomStep = never> {
   }
 
   /**
+   * Sets the function that prepares each started project once, before any client starts. Your workloads and checks
+   * receive its result as `setup`. The function replaces that of an earlier call, and cannot be used with a plug-in.
+   *
+   * @example
+   * builder
+   *   .setup(async ({ url }) => (await fetch(`${url}/login`, { method: 'POST' })).text())
+   *   .workload('account', {
+   *     calls: { read: ({ url, setup }) => fetch(`${url}/me`, { headers: { authorization: `Bearer ${setup}` } }) },
+   *   });
+   */
+  setup(setup: Setup): LabBuilder<CustomStep> {
+    // The argument is checked at run time, because a test in JavaScript has no type checks.
+    if (typeof setup !== 'function') throw new TypeError('setup() needs a function as its argument');
+
+    const request = { ...this.#request, setupId: randomUUID() };
+    return new LabBuilder(request, { ...this.#extensions, setup }, this.#sharedProcessHolder);
+  }
+
+  /**
    * Adds a check of the final state, which counts towards the verdict. `toHold(name)` asserts only this check.
    *
    * @example
@@ -657,7 +685,7 @@ export class LabBuilder<CustomStep = never> {
 
   /** Returns a copy of this builder with one more workload, check or fault. */
   #copyWithExtension<NewCustomStep = CustomStep>(
-    kind: keyof Extensions,
+    kind: ExtensionKind,
     name: string,
     definition: unknown,
   ): LabBuilder<NewCustomStep> {

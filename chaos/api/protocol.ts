@@ -41,6 +41,8 @@ export interface LabRequest {
    * Describes the test's own workloads, checks and faults without their functions, which stay in the test's process.
    */
   readonly outline?: ExtensionsOutline;
+  /** Identifies the test's function `setup`, so that tests with different set-ups do not share a project. */
+  readonly setupId?: string;
   readonly scale?: Readonly<Record<string, number>>;
   readonly claims?: Claims;
   readonly variables?: TargetFields['variables'];

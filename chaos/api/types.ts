@@ -120,13 +120,13 @@ export interface TargetFields {
     /** Reads all accounts at once. Each match of `value` has two groups: the account and its balance. */
     readonly balances?: Probe & { readonly value: string };
   };
-  /** The path of a module that exports `workloads`, `checks`, `faults` or `adapter`. It runs in the lab's process. */
+  /** The path of a module that exports `workloads`, `checks`, `faults`, `setup` or `adapter`. The lab runs it. */
   readonly module?: string;
   /** A shell command that one client runs repeatedly as a workload, in the directory of the first compose file. */
   readonly command?: string;
   /** A probe that succeeds only on the leader. */
   readonly leader?: Probe;
-  /** Probes that prepare the project. Each probe is repeated until it succeeds on one node. */
+  /** Probes that prepare each started project once. Each probe is repeated until it succeeds on one node. */
   readonly setup?: readonly Probe[];
   /** The values for the option `--profile` of `docker compose`. */
   readonly profiles?: readonly string[];

@@ -93,6 +93,11 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
    * service that does one task and ends), and its exit is not reported as a crash.
    */
   hasFaults = false;
+  /**
+   * The result of the project's set-up (see ./setup.ts), or undefined until the set-up has succeeded. A run skips the
+   * set-up if this field is already set.
+   */
+  setupResult: { readonly value: unknown } | undefined;
   /** One proxy on this machine for each TCP port of each node. Its address stays the same when the node restarts. */
   readonly stableEndpoints: StableEndpoint[] = [];
   readonly #options: TargetClusterOptions;

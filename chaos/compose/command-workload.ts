@@ -11,6 +11,8 @@ import { runShellCommand } from './shell-command.ts';
 
 /** The exit code that is reported if a signal ended the command. Shells use this code for SIGKILL. */
 const KILLED_EXIT_CODE = 137;
+/** Windows cannot start a process that has a longer environment variable. The limit of Linux is four times as high. */
+const MAX_VARIABLE_CHARS = 32_000;
 
 /** Wraps the command so that the lab can run it like a workload from a user's module. */
 export function createCommandWorkload(command: string, cwd: string): UserFunctions {
@@ -19,8 +21,14 @@ export function createCommandWorkload(command: string, cwd: string): UserFunctio
    * for the outline, which lists the names of the workload and its calls.
    */
   const createExtensions = (cluster: Cluster | null): Extensions => {
-    const run = async ({ url, id, signal }: CallContext) => {
-      const env = { ...process.env, ...createPortVariables(cluster), LAB_URL: url, LAB_ID: id };
+    const run = async ({ url, id, setup, signal }: CallContext) => {
+      const env = {
+        ...process.env,
+        ...createPortVariables(cluster),
+        LAB_URL: url,
+        LAB_ID: id,
+        LAB_SETUP: formatSetupVariable(setup),
+      };
       const { exitCode, output } = await runShellCommand(command, { cwd, env, signal });
 
       // The lab counts `true` as a successful call, and records the exit code and the output of a failed call.
@@ -38,6 +46,14 @@ export function createCommandWorkload(command: string, cwd: string): UserFunctio
     createInvoker: (cluster) =>
       createLocalInvoker(createExtensions(cluster), (nodeName) => createNodeHandle(cluster, nodeName)),
   };
+}
+
+/** Formats the result of the set-up. Returns undefined if there is none, or if no environment variable can hold it. */
+function formatSetupVariable(setup: unknown): string | undefined {
+  if (setup === undefined) return undefined;
+
+  const text = typeof setup === 'string' ? setup : JSON.stringify(setup);
+  return text.length > MAX_VARIABLE_CHARS || text.includes('\0') ? undefined : text;
 }
 
 /** Returns an environment variable such as `LAB_PORT_DB` for each node that has a port. */

@@ -22,8 +22,8 @@ import { isSuccessfulWriteOrProbe, toAdapterOperation } from '../workloads/adapt
 import { isCustomCall } from '../workloads/custom/history.ts';
 import { RECOVERY_CHECKS } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
-import type { Probe } from './probe.ts';
 import { ServingTracker } from './serving-tracker.ts';
+import { setUpProject } from './setup.ts';
 
 /**
  * How long a recovery may take if no claim sets a limit. This is a generous estimate, because a timeout should indicate
@@ -103,17 +103,13 @@ class RecoveryMonitor implements WorkloadClients {
     });
   }
 
-  /** Waits until all nodes are ready, runs the target's set-up probes, and flushes the nodes' disks. */
+  /** Waits until all nodes are ready, sets up the project, and flushes the nodes' disks. */
   async start(): Promise<void> {
     const cluster = this.#cluster;
     this.#context.reportProgress('waiting for all nodes to be ready');
     await cluster.waitForPrecondition('the project was not ready', () => this.#findNotReadyReason());
 
-    for (const probe of cluster.target.setup) {
-      await cluster.waitForPrecondition('a `setup` request of the target file was still failing', () =>
-        this.#trySetupProbe(probe),
-      );
-    }
+    await setUpProject(cluster, this.#context);
     await cluster.flushDisks();
   }
 
@@ -169,16 +165,6 @@ class RecoveryMonitor implements WorkloadClients {
       budgetMs: findBudgetMs(this.#claims, 'availability'),
       round: 0,
     });
-  }
-
-  /** Sends the probe to one server after another. Returns null after the first success, or else the last problem. */
-  async #trySetupProbe(probe: Probe): Promise<string | null> {
-    let problem: string | null = null;
-    for (const node of this.#cluster.servers) {
-      problem = await this.#cluster.findProbeProblem(node, probe);
-      if (problem === null) break;
-    }
-    return problem;
   }
 
   /**

@@ -118,13 +118,15 @@ const TargetFields = z.strictObject({
     .array(Probe)
     .max(20)
     .default([])
-    .describe('requests to send before the first fault; each is repeated until it succeeds on one node'),
+    .describe(
+      'requests that prepare each started project once; each is repeated until it succeeds on one node',
+    ),
   steady: Probe.optional().describe(
     'the request that clients repeat during a run, if the target has no adapter',
   ),
   adapter: AdapterProbes.optional(),
   module: FilePath.optional().describe(
-    'the path of a module that exports your own workloads, checks, faults or adapter',
+    'the path of a module that exports your own workloads, checks, faults, setup or adapter',
   ),
   command: z
     .string()

@@ -25,6 +25,8 @@ export type NodeState = 'running' | 'frozen' | 'stopped';
 export type FreezeMethod = 'sigstop' | 'cgroup';
 
 export interface Cluster {
+  /** The result of preparing the system for its clients, which a user's functions receive as `context.setup`. */
+  readonly setupResult?: { readonly value: unknown } | undefined;
   readonly backend: LabBackend;
   /** Identifies this run in container labels and directory names. */
   readonly runId: string;

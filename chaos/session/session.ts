@@ -338,8 +338,8 @@ export class Session implements Commands {
     };
 
     // Runs can share a started project only if they agree on all of these fields.
-    const { subject, use, scale, variables } = request;
-    const sharingKey = JSON.stringify([subject, use, scale, variables, prepareFor]);
+    const { subject, use, scale, variables, setupId } = request;
+    const sharingKey = JSON.stringify([subject, use, scale, variables, prepareFor, setupId]);
     return isShared ? this.#sharedCluster.run(options, sharingKey, runAndReport) : runAndReport(options);
   }
 

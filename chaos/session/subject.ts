@@ -162,6 +162,9 @@ function scaleServices(
 
 /** Extends the target of a plug-in with the test's own workloads, checks and faults. */
 function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunctions: UserFunctions): Subject {
+  if (testFunctions.outline.setup !== undefined)
+    throw new TypeError('a target that is a plug-in or a module prepares its own nodes; remove setup()');
+
   const target: Target = {
     ...pluginTarget,
     ...addUserExtensions(pluginTarget, [testFunctions]),

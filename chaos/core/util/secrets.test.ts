@@ -45,3 +45,14 @@ it('hides a secret in a key, and one that JSON has escaped', () => {
     body: '"[redacted]"',
   });
 });
+
+it.each([
+  ['q81ZrT0pLm4X', 'sent q81ZrT0pLm4X', 'sent [redacted]'],
+  [{ jar: ['sid=8f3a9c0d2b7e4f61; Path=/'] }, 'sid=8f3a9c0d2b7e4f61; Path=/', 'sid=[redacted]; Path=/'],
+  [{ token: 'hunter' }, 'sent hunter', 'sent [redacted]'],
+  [{ role: 'administrator', home: 'http://127.0.0.1:80/' }, 'administrator at http://127.0.0.1:80/', null],
+])('hides the tokens in %j, and nothing else', (json, text, shown) => {
+  const secrets = new Secrets();
+  secrets.registerTokens(json);
+  expect(secrets.redact(text)).toBe(shown ?? text);
+});

@@ -44,6 +44,14 @@ const FRAGMENT_LENGTH = 8;
 /** Matches the keys and values that the lab's own clients write, which are never secret. */
 const LAB_GENERATED_VALUE = /^(v|key-)\d+$/;
 
+/**
+ * Each pattern finds words that are long enough to be tokens. The first matches a whole text, such as a JWT or Base64.
+ * The second matches parts of a text, such as the value in a cookie, and ends at slashes and dots to leave URLs alone.
+ */
+const LONG_WORD_PATTERNS = [/^[\w.~+/=%-]{12,}$/g, /[\w+%-]{16,}/g];
+/** Matches a word that looks random, because it has a digit or because its case changes at least three times. */
+const RANDOM_LOOKING_WORD = /\d|(?:[a-z][A-Z].*?){3}/;
+
 /** A range of a text, from `start` up to but not including `end`. */
 interface Span {
   readonly start: number;
@@ -95,6 +103,21 @@ export class Secrets {
     } else if (typeof settings === 'object' && settings !== null) {
       for (const [key, value] of Object.entries(settings))
         this.registerFromSettings(value, expandPlaceholders, key);
+    }
+  }
+
+  /**
+   * Registers the secrets in a JSON value that is likely to hold credentials, such as the response to a login. Unlike
+   * `registerFromSettings`, this method also registers every string that looks like a token, whatever its name is.
+   */
+  registerTokens(json: unknown): void {
+    this.registerFromSettings(json);
+
+    for (const text of listStrings(json)) {
+      const longWords = LONG_WORD_PATTERNS.flatMap((pattern) => text.match(pattern) ?? []);
+      for (const word of longWords) {
+        if (RANDOM_LOOKING_WORD.test(word)) this.#addSecret(word);
+      }
     }
   }
 
@@ -198,6 +221,12 @@ export class Secrets {
       fragments.add(secret.slice(start, start + length));
     this.#fragmentsByLength.set(length, fragments);
   }
+}
+
+/** Lists the string values at any depth of a JSON value. */
+function listStrings(json: unknown): readonly string[] {
+  if (typeof json === 'string') return [json];
+  return typeof json === 'object' && json !== null ? Object.values(json).flatMap(listStrings) : [];
 }
 
 /** Finds the ranges of the text whose context marks them as secret, such as the password in a URL. */

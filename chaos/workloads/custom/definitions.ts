@@ -62,6 +62,7 @@ const OutlineSchema = z.strictObject({
   workloads: z.record(WorkloadName, WorkloadOutline),
   checks: z.record(Name, FunctionPlaceholder),
   faults: z.record(Name, FaultOutline),
+  setup: FunctionPlaceholder.optional(),
 });
 
 /**
@@ -80,6 +81,14 @@ export function parseDefinitions(sources: readonly UserFunctions[], target: Targ
   if (duplicateNames.length > 0)
     throw new BadFileError(
       `${duplicateNames.join(', ')} is defined twice. Give each workload, check and fault its own name`,
+    );
+
+  const setupSources = sources
+    .filter(({ outline }) => outline.setup !== undefined)
+    .map(({ source }) => source);
+  if (setupSources.length > 1)
+    throw new BadFileError(
+      `setup is defined twice, in ${setupSources.join(' and in ')}. Keep only one of them`,
     );
 
   const checks = listNames('checks');

@@ -9,7 +9,14 @@ import { parseJsonOrKeepText } from '../../core/util/json.ts';
 import type { Extensions, NodeHandle } from './types.ts';
 
 /** A JSON copy of a user's extensions, in which each function is replaced by the text `function`. */
-export type ExtensionsOutline = Readonly<Record<keyof Extensions, Readonly<Record<string, unknown>>>>;
+export interface ExtensionsOutline extends Readonly<
+  Record<ExtensionKind, Readonly<Record<string, unknown>>>
+> {
+  readonly setup?: unknown;
+}
+
+/** The kinds of extension of which a user may define several, each under a name. */
+export type ExtensionKind = 'workloads' | 'checks' | 'faults';
 
 /** A request to call one of the user's functions. */
 export interface Invocation {
@@ -46,10 +53,11 @@ const MAX_QUOTED_LENGTH = 200;
 /** An error's description includes at most this many nested causes. */
 const MAX_CAUSE_DEPTH = 3;
 
-export function createOutline({ workloads = {}, checks = {}, faults = {} }: Extensions): ExtensionsOutline {
+export function createOutline(extensions: Extensions): ExtensionsOutline {
+  const { workloads = {}, checks = {}, faults = {}, setup } = extensions;
   const replaceFunction = (_key: string, value: unknown): unknown =>
     typeof value === 'function' ? 'function' : value;
-  const json = JSON.stringify({ workloads, checks, faults }, replaceFunction);
+  const json = JSON.stringify({ workloads, checks, faults, setup }, replaceFunction);
   return JSON.parse(json) as ExtensionsOutline;
 }
 

@@ -20,7 +20,7 @@ import { parseDefinitions } from './definitions.ts';
 import type { Definitions } from './definitions.ts';
 import { createCustomFaultKind } from './fault.ts';
 import { ABANDONED_CALL_RESULT } from './host.ts';
-import type { FunctionInvoker, ExtensionsOutline } from './host.ts';
+import type { FunctionInvoker, ExtensionKind } from './host.ts';
 import type { UserFunctions } from './module.ts';
 
 /**
@@ -159,15 +159,19 @@ function listServers(target: TargetSchema, cluster: Cluster): Cluster['nodes'] {
 }
 
 /**
- * Creates an invoker that passes each call to the source that has defined the function. A call ends when its signal
- * aborts, even if the user's function ignores the signal.
+ * Creates an invoker that passes each call to the source that has defined the function, and adds the result of the
+ * project's set-up to the call's context. A call ends when its signal aborts, even if the user's function ignores the
+ * signal.
  */
 function createCombinedInvoker(sources: readonly UserFunctions[], cluster: Cluster): FunctionInvoker {
   return (invocation, signal) => {
     // The path locates the function among the user's definitions, such as `['checks', 'stock']`.
-    const [kind, name = ''] = invocation.path as [keyof ExtensionsOutline, string?];
+    const [kind, name = ''] = invocation.path as [ExtensionKind, string?];
     const source = sources.find(({ outline }) => Object.hasOwn(outline[kind], name)) as UserFunctions;
     const invoke = source.createInvoker(cluster);
-    return raceWithAbort(invoke(invocation, signal), signal).catch(() => ABANDONED_CALL_RESULT);
+    const context = { ...invocation.context, setup: cluster.setupResult?.value };
+    return raceWithAbort(invoke({ ...invocation, context }, signal), signal).catch(
+      () => ABANDONED_CALL_RESULT,
+    );
   };
 }

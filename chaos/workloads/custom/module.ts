@@ -21,7 +21,7 @@ export interface UserFunctions {
 
 /** The validated exports of a user's module. */
 export interface UserModule {
-  /** Null if the module exports no workload, check or fault. */
+  /** Null if the module exports no workload, check, fault or set-up. */
   readonly extensions: UserFunctions | null;
   /** Null if the module exports no adapter. */
   readonly adapter: Adapter | null;
@@ -45,21 +45,22 @@ export async function importUserModule(file: string): Promise<UserModule> {
   const outline = createOutline(extensions);
 
   // Unknown exports are refused, because a misspelt `checks` would otherwise let a run pass without those checks.
-  const allowedExports = [...EXTENSION_KINDS, ...IMPLICIT_EXPORTS];
+  const allowedExports = [...EXTENSION_KINDS, 'setup', ...IMPLICIT_EXPORTS];
   const unknownExports = Object.keys(extensions).filter((name) => !allowedExports.includes(name));
   if (unknownExports.length > 0)
     throw new BadFileError(
-      `${file}: may export only ${EXTENSION_KINDS.join(', ')} and adapter. ` +
+      `${file}: may export only ${EXTENSION_KINDS.join(', ')}, setup and adapter. ` +
         `Remove these exports: ${unknownExports.join(', ')}`,
     );
 
   if (adapter !== undefined && !isAdapter(adapter))
     throw new BadFileError(`${file}: its adapter needs the functions read and write`);
 
-  const hasExtensions = Object.values(outline).some((definitions) => Object.keys(definitions).length > 0);
+  const hasExtensions =
+    outline.setup !== undefined || EXTENSION_KINDS.some((kind) => Object.keys(outline[kind]).length > 0);
   if (!hasExtensions && adapter === undefined)
     throw new BadFileError(
-      `${file}: the module must export at least one of workloads, checks, faults and adapter`,
+      `${file}: the module must export at least one of workloads, checks, faults, setup and adapter`,
     );
 
   const userFunctions: UserFunctions = {

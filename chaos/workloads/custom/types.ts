@@ -12,7 +12,17 @@ export interface Extensions {
   readonly workloads?: Readonly<Record<string, Workload>>;
   readonly checks?: Readonly<Record<string, Check>>;
   readonly faults?: Readonly<Record<string, CustomFault>>;
+  readonly setup?: Setup;
 }
+
+/**
+ * Prepares a started project, for example by signing up a user. It is called once for each project, after the target's
+ * `setup` probes and before any client. The JSON form of its result becomes `Context.setup`.
+ *
+ * An attempt may take as long as the target's `start-limit`. Within that limit, the function is called again if its
+ * outcome is not `ok`. `Workload` explains the outcomes.
+ */
+export type Setup = (context: Omit<Context, 'setup'>) => unknown;
 
 /**
  * Defines what the clients do during a run. Each client uses one node, and makes one call at a time. It picks each call
@@ -90,6 +100,11 @@ export interface Context {
   readonly node: (name: string) => NodeHandle;
   /** Aborted when the lab stops waiting for the function. */
   readonly signal: AbortSignal;
+  /**
+   * The result of the project's `Setup` function, such as a session token. Without that function, it is the body of the
+   * response to the target's last `setup` probe, which is parsed if it is JSON. It is undefined if there is no set-up.
+   */
+  readonly setup: unknown;
 }
 
 export interface CallContext extends Context {
