@@ -56,12 +56,13 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
   const { history, signal } = context;
   const cluster = context.cluster as TargetCluster;
   const { target, servers, variables } = cluster;
-  const { adapter, steady: steadyProbe } = target;
+  const adapter = target.createAdapter?.(cluster) ?? target.adapter;
+  const steadyProbe = target.steady;
   if (adapter === null && steadyProbe === undefined) return null;
 
   const clients = new AdapterClients({
     ...context,
-    target,
+    target: { ...target, adapter },
     servers,
     variables,
     // The clients call this only if the target has no adapter, and the target then has a steady probe.

@@ -23,7 +23,7 @@ import { DATA_CHECKERS } from '../workloads/adapter/index.ts';
 import { CLAIM_SCHEMAS, Claims, ClaimExceptions, VariableValues } from './claims.ts';
 import { BadFileError, Duration, Name, parseText, readText } from '../core/util/files.ts';
 import { importUserModule } from '../workloads/custom/module.ts';
-import type { UserFunctions } from '../workloads/custom/module.ts';
+import type { UserFunctions, UserModule } from '../workloads/custom/module.ts';
 import type { MissingCapabilities } from './missing-capabilities.ts';
 import { createCommandWorkload } from './command-workload.ts';
 import { Probe, listProbeTemplates } from './probe.ts';
@@ -156,6 +156,8 @@ export interface TargetDescription extends Omit<TargetFields, 'adapter' | 'modul
   readonly file: string;
   /** Reads and writes the keys of the system. It comes from the file or from its module. Null if there is none. */
   readonly adapter: Adapter | null;
+  /** If `adapter` comes from the module, this function returns the instance of it that a cluster's clients use. */
+  readonly createAdapter?: UserModule['createAdapter'];
   /** The settings of the compose project. Undefined until the compose files have been read. */
   readonly project?: Project | undefined;
   /**
@@ -224,6 +226,7 @@ export async function readTargetDescription(
     compose: fields.compose.map(toAbsolutePath),
     'env-files': fields['env-files'].map(toAbsolutePath),
     adapter,
+    createAdapter: userModule?.createAdapter,
     operations: adapterProbes,
     gate: gate.map((entry) => ({ ...entry, scenario: locate(entry.scenario) })),
   };

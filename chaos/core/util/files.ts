@@ -58,11 +58,12 @@ export function readText(file: string): string {
 /**
  * Imports a user's module, which runs the module's code, and returns its exports.
  *
+ * @param query is appended to the module's URL, under which Node.js caches an ES module
  * @throws BadFileError if the module does not exist or fails to load
  */
-export async function importModule(file: string): Promise<unknown> {
+export async function importModule(file: string, query = ''): Promise<unknown> {
   if (!existsSync(file)) throw new BadFileError(`${file}: there is no such module`);
-  return import(pathToFileURL(file).href).catch((cause: unknown) => {
+  return import(pathToFileURL(file).href + query).catch((cause: unknown) => {
     throw new BadFileError(`${file}: ${getErrorMessage(cause)}`, { cause });
   });
 }
