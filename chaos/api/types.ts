@@ -25,7 +25,7 @@ type BankClaim = 'conservation' | 'linearizable-bank';
  * The claims about the items that a workload submits, and about the calls that clients make. `needed` claims that the
  * calls really depend on each service that gets a fault.
  */
-type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
+type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed' | 'assertions';
 /** The claims that take a time limit. */
 type TimeClaim = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
 
@@ -124,6 +124,12 @@ export interface TargetFields {
   readonly module?: string;
   /** A shell command that one client runs repeatedly as a workload, in the directory of the first compose file. */
   readonly command?: string;
+  /** A regular expression for the failures of `command` that are bugs. They violate the claim `assertions`. */
+  readonly assertion?: string;
+  /** A regular expression for the failures of `command` that may happen during a fault. */
+  readonly 'expected-error'?: string;
+  /** The path of the JUnit XML file that `command` writes. */
+  readonly junit?: string;
   /** A probe that succeeds only on the leader. */
   readonly leader?: Probe;
   /** Probes that prepare each started project once. Each probe is repeated until it succeeds on one node. */

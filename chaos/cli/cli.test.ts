@@ -41,6 +41,15 @@ describe('the command line', () => {
     expect(parse(...line.split(' '))).toHaveProperty('target', target);
   });
 
+  it('passes the options of a command on under the names of their target fields', () => {
+    const options = ['--assertion', 'twice', '--expected-error', 'busy', '--junit', 'junit.xml'];
+    expect(parse('sweep', '--command', 'npm test', ...options)).toMatchObject({
+      workload: { command: 'npm test', assertion: 'twice', 'expected-error': 'busy', junit: 'junit.xml' },
+    });
+    expect(() => parse('sweep', '--target', 'shop.yml', ...options)).toThrow('need --command');
+    expect(() => parse('sweep', '--command', 'npm test', '--assertion', '(')).toThrow(UsageError);
+  });
+
   it('prints its help when it has neither a command nor a default target', () => {
     expect(parseCommand([], () => 42)).toEqual({ command: 'help', text: expect.stringContaining('Usage') });
   });

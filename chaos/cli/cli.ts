@@ -105,6 +105,15 @@ const OPTIONS = {
     '--command <line>',
     'the workload: a command such as "npm test", which is run repeatedly',
   ).conflicts('module'),
+  assertion: new Option(
+    '--assertion <regex>',
+    'with --command: a failure whose output matches is a bug',
+  ).argParser(parsePattern),
+  expectedError: new Option(
+    '--expected-error <regex>',
+    'with --command: a failure whose output matches may happen during a fault',
+  ).argParser(parsePattern),
+  junit: new Option('--junit <file>', 'with --command: the JUnit XML file that the command writes'),
   only: new Option(
     '--only <points...>',
     'inject faults only at these kinds of points (default: all)',
@@ -182,6 +191,9 @@ interface OptionValues {
   readonly trust?: string;
   readonly module?: string;
   readonly command?: string;
+  readonly assertion?: string;
+  readonly expectedError?: string;
+  readonly junit?: string;
   readonly resume?: string;
 
   // These options are flags.
@@ -259,6 +271,9 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       'target',
       'module',
       'command',
+      'assertion',
+      'expectedError',
+      'junit',
       'only',
       'duration',
       'shard',
@@ -587,10 +602,26 @@ function chooseGateScope({ full, quick, target, shard }: OptionValues): GateScop
 }
 
 /** Returns the workload from `--module` or `--command`, or undefined if the user has passed neither option. */
-function chooseSweepWorkload({ module, command }: OptionValues): SweepCommand['workload'] {
-  if (module !== undefined) return { module };
-  if (command !== undefined) return { command };
-  return undefined;
+function chooseSweepWorkload(values: OptionValues): SweepCommand['workload'] {
+  const { module, command, assertion, expectedError, junit } = values;
+  if (command !== undefined) return { command, assertion, 'expected-error': expectedError, junit };
+
+  if ((assertion ?? expectedError ?? junit) !== undefined)
+    throw new UsageError(
+      '--assertion, --expected-error and --junit need --command; with --target, set `assertion`, ' +
+        '`expected-error` and `junit` in the target file instead',
+    );
+  return module === undefined ? undefined : { module };
+}
+
+/** Checks that the text is a regular expression, and returns the text. */
+function parsePattern(text: string): string {
+  try {
+    RegExp(text);
+    return text;
+  } catch (error) {
+    throw new InvalidArgumentError(`${(error as Error).message}.`);
+  }
 }
 
 /** Parses the `name=value` arguments of `--var`. */

@@ -17,6 +17,7 @@ import { Budget, Name } from '../core/util/files.ts';
 import type { TargetWorkload } from '../core/workload.ts';
 import { ADAPTER_LANES, DATA_CHECKERS } from '../workloads/adapter/index.ts';
 import { createWorkloadsForClaims } from '../workloads/custom/index.ts';
+import { assertionsChecker } from './assertions-checker.ts';
 import { createAvailabilityChecker, createRecoveryChecker } from './timing-checkers.ts';
 
 /** The claims and checkers about the length of outages and recoveries. A `Budget` is a time limit. */
@@ -87,6 +88,16 @@ export const NEEDED_CHECKS: TargetWorkload = {
   open: () => null,
 };
 
+/** The claim `assertions` and its checker. */
+export const ASSERTION_CHECKS: TargetWorkload = {
+  name: 'assertions',
+  claims: {
+    assertions: z.boolean().optional().describe("requires that no assertion of the target's `command` fails"),
+  },
+  createCheckers: (claims) => ('assertions' in claims ? [assertionsChecker] : []),
+  open: () => null,
+};
+
 /**
  * Creates the claims and checkers about data, such as `no-lost-writes`. They need an adapter, which tells the lab how
  * to read and write the target's keys.
@@ -112,10 +123,10 @@ export function createAdapterChecks(
   };
 }
 
-const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, createAdapterChecks()];
+const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, ASSERTION_CHECKS, createAdapterChecks()];
 
 /**
- * The workloads that every target file has: the three above, plus the standard ones for a user's own calls. The
+ * The workloads that every target file has: the four above, plus the standard ones for a user's own calls. The
  * argument `{}` is the user's own claims, of which there are none here.
  */
 export const COMMON_WORKLOADS = createWorkloadsForClaims({ workloads: BUILT_IN_CHECKS }, {}).workloads;

@@ -1,12 +1,17 @@
 /**
  * Turns the `command` of a target file, such as `npm test`, into a workload (what the clients do during a run). One
- * client runs the command repeatedly, and exit code 0 counts as a successful call.
+ * client runs the command repeatedly, and exit code 0 counts as a successful call. ./command-failure.ts decides whether
+ * any other exit is a failed assertion.
  */
 import type { Cluster } from '../core/cluster.ts';
-import { createLocalInvoker, createOutline } from '../workloads/custom/host.ts';
-import { createNodeHandle } from '../workloads/custom/module.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
+import { createOutline } from '../workloads/custom/host.ts';
+import type { Invocation, InvocationResult } from '../workloads/custom/host.ts';
 import type { UserFunctions } from '../workloads/custom/module.ts';
-import type { CallContext, Extensions } from '../workloads/custom/types.ts';
+import type { FailedCommandOutput } from './assertions-checker.ts';
+import { classifyCommandFailure } from './command-failure.ts';
+import type { FailurePatterns } from './command-failure.ts';
+import { watchJunitReport } from './junit-report.ts';
 import { runShellCommand } from './shell-command.ts';
 
 /** The exit code that is reported if a signal ended the command. Shells use this code for SIGKILL. */
@@ -14,37 +19,56 @@ const KILLED_EXIT_CODE = 137;
 /** Windows cannot start a process that has a longer environment variable. The limit of Linux is four times as high. */
 const MAX_VARIABLE_CHARS = 32_000;
 
+/** The fields of a target file that concern its command. The paths are absolute. */
+export interface CommandOptions extends FailurePatterns {
+  readonly cwd: string;
+  /** The JUnit XML file that the command writes, if there is one. */
+  readonly junitFile?: string | undefined;
+}
+
 /** Wraps the command so that the lab can run it like a workload from a user's module. */
-export function createCommandWorkload(command: string, cwd: string): UserFunctions {
-  /**
-   * Defines the workload in the form that a user's module exports. The cluster is null if the definition is only used
-   * for the outline, which lists the names of the workload and its calls.
-   */
-  const createExtensions = (cluster: Cluster | null): Extensions => {
-    const run = async ({ url, id, setup, signal }: CallContext) => {
-      const env = {
-        ...process.env,
-        ...createPortVariables(cluster),
-        LAB_URL: url,
-        LAB_ID: id,
-        LAB_SETUP: formatSetupVariable(setup),
-      };
-      const { exitCode, output } = await runShellCommand(command, { cwd, env, signal });
-
-      // The lab counts `true` as a successful call, and records the exit code and the output of a failed call.
-      if (exitCode === 0) return true;
-      return { exitCode: exitCode ?? KILLED_EXIT_CODE, output };
-    };
-
-    // `every` is the pause between two calls.
-    return { workloads: { command: { clients: 1, every: 0, calls: { run } } } };
-  };
+export function createCommandWorkload(command: string, options: CommandOptions): UserFunctions {
+  // The outline lists only names and settings, so `run` is a placeholder. `every` is the pause between two calls.
+  const workload = { clients: 1, every: 0, calls: { run: () => undefined } };
 
   return {
     source: 'command',
-    outline: createOutline(createExtensions(null)),
-    createInvoker: (cluster) =>
-      createLocalInvoker(createExtensions(cluster), (nodeName) => createNodeHandle(cluster, nodeName)),
+    outline: createOutline({ workloads: { command: workload } }),
+    createInvoker: (cluster) => (invocation, signal) => {
+      const env = createEnvironment(cluster, invocation.context);
+      return runCommand(command, env, options, signal).catch((error: unknown) => ({
+        outcome: 'info',
+        error: `the command could not be run: ${getErrorMessage(error)}`,
+      }));
+    },
+  };
+}
+
+async function runCommand(
+  command: string,
+  env: NodeJS.ProcessEnv,
+  options: CommandOptions,
+  signal: AbortSignal,
+): Promise<InvocationResult> {
+  const { cwd, junitFile } = options;
+  const readFailedTestCases = junitFile === undefined ? null : await watchJunitReport(junitFile);
+  const { exitCode, output } = await runShellCommand(command, { cwd, env, signal });
+  if (exitCode === 0) return { outcome: 'ok', value: true };
+
+  const failedTestCases = (await readFailedTestCases?.()) ?? [];
+  const { kind, quote } = classifyCommandFailure(output, failedTestCases, options);
+  const value: FailedCommandOutput = { failure: kind };
+  // The outcome is `info`, because a failed command may still have changed the system.
+  return { outcome: 'info', value, error: `exit code ${exitCode ?? KILLED_EXIT_CODE}: ${quote}`.trim() };
+}
+
+function createEnvironment(cluster: Cluster, { url, id, setup }: Invocation['context']): NodeJS.ProcessEnv {
+  return {
+    ...process.env,
+    ...createPortVariables(cluster),
+    LAB_URL: String(url),
+    LAB_ID: String(id),
+    LAB_SETUP: formatSetupVariable(setup),
   };
 }
 
@@ -57,9 +81,9 @@ function formatSetupVariable(setup: unknown): string | undefined {
 }
 
 /** Returns an environment variable such as `LAB_PORT_DB` for each node that has a port. */
-function createPortVariables(cluster: Cluster | null): Readonly<Record<string, string>> {
+function createPortVariables(cluster: Cluster): Readonly<Record<string, string>> {
   const variables: Record<string, string> = {};
-  for (const node of cluster?.nodes ?? []) {
+  for (const node of cluster.nodes) {
     const suffix = node.name.toUpperCase().replaceAll(/\W/g, '_');
     try {
       variables[`LAB_PORT_${suffix}`] = String(node.getStableEndpoint?.().port);

@@ -36,7 +36,15 @@ export interface ScaffoldChoices {
    * The user's own workload, which the command `sweep` passes. It replaces the `steady` probe, which is the request
    * that the lab's clients normally repeat. A target with a workload also allows no service to restart.
    */
-  readonly workload?: { readonly module: string } | { readonly command: string } | undefined;
+  readonly workload?: { readonly module: string } | CommandChoices | undefined;
+}
+
+/** A command and its related fields, named as in a target file. `junit` is relative to the working directory. */
+interface CommandChoices {
+  readonly command: string;
+  readonly assertion?: string | undefined;
+  readonly 'expected-error'?: string | undefined;
+  readonly junit?: string | undefined;
 }
 
 export type ScaffoldOptions = ScaffoldChoices & ObservationOptions;
@@ -228,12 +236,14 @@ function createWorkloadFields(
   services: Readonly<Record<string, object>>,
   outputDirectory: string,
 ): object {
-  const workloadField =
-    'module' in workload ? { module: toPortablePath(outputDirectory, workload.module) } : workload;
+  const workloadFields =
+    'module' in workload
+      ? { module: toPortablePath(outputDirectory, workload.module) }
+      : { ...workload, junit: workload.junit && toPortablePath(outputDirectory, workload.junit) };
   return {
     services: mapValues(services, (service) => ({ ...service, 'may-restart': undefined })),
     steady: undefined,
-    ...workloadField,
+    ...workloadFields,
   };
 }
 

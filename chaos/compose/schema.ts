@@ -10,7 +10,7 @@ import type { FaultSpec } from '../core/fault-spec.ts';
 import { listFaultSpecs } from '../core/nemesis/schedule.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import type { TargetSchema } from '../core/scenario/target-schema.ts';
-import { VariableValues, COMMON_WORKLOADS } from './claims.ts';
+import { ASSERTION_CHECKS, VariableValues, COMMON_WORKLOADS } from './claims.ts';
 import { addUserExtensions } from '../workloads/custom/index.ts';
 import { createAdapterWorkload } from './adapter-workload.ts';
 import { createRecoveryWorkload } from './recovery-workload.ts';
@@ -48,6 +48,7 @@ export function createComposeTargetSchema(description: TargetDescription, stable
       createRecoveryWorkload(stableMs),
       // This workload checks that the clients' calls really depend on the services that get faults.
       createNeededWorkload(description),
+      { ...ASSERTION_CHECKS, defaultClaims: description.command === undefined ? {} : { assertions: true } },
       createAdapterWorkload((claim) => findUnsupportedClaimReason(claim, description)),
     ],
     settings: { variables: createVariablesSchema(description) },
@@ -64,7 +65,13 @@ export function createComposeTargetSchema(description: TargetDescription, stable
  * Returns why the target cannot test a claim, or null if it can. Claims about data need an adapter, which tells the lab
  * how to read and write the target's keys.
  */
-export function findUnsupportedClaimReason(claim: string, { adapter }: TargetDescription): string | null {
+export function findUnsupportedClaimReason(
+  claim: string,
+  { adapter, command }: TargetDescription,
+): string | null {
+  if (claim === 'assertions' && command === undefined)
+    return 'needs a command. Add `command` to the target file';
+
   const isDataClaim = DATA_CHECKERS.some(({ name }) => name === claim);
   if (isDataClaim && adapter === null)
     return 'needs an adapter, which tells the lab how to read and write keys. Add `adapter` to the target file';

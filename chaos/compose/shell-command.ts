@@ -6,7 +6,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
 
-const MAX_OUTPUT_CHARS = 2_000;
+/** Test runners print long summaries after their failure messages. This estimate leaves room for both. */
+const MAX_OUTPUT_CHARS = 500_000;
 const IS_WINDOWS = process.platform === 'win32';
 /** How long the lab waits on Windows for the last output of a shell that has exited. */
 const WINDOWS_OUTPUT_WAIT_MS = 500;
@@ -21,7 +22,7 @@ interface ShellCommandOptions {
 interface ShellCommandResult {
   /** The shell's exit code, or null if a signal ended the shell. */
   readonly exitCode: number | null;
-  /** The last 2,000 characters of the combined standard output and standard error. */
+  /** The last 500,000 characters of the combined standard output and standard error. */
   readonly output: string;
 }
 
@@ -42,10 +43,10 @@ export async function runShellCommand(
   });
 
   let output = '';
-  const appendOutput = (chunk: Buffer): void => {
-    output = (output + String(chunk)).slice(-MAX_OUTPUT_CHARS);
+  const appendOutput = (chunk: string): void => {
+    output = (output + chunk).slice(-MAX_OUTPUT_CHARS);
   };
-  for (const stream of [shell.stdout, shell.stderr]) stream.on('data', appendOutput);
+  for (const stream of [shell.stdout, shell.stderr]) stream.setEncoding('utf8').on('data', appendOutput);
 
   // Processes that outlive the shell would keep its output open, so that the event `close` would never come. They are
   // therefore killed, or on Windows the output is closed.

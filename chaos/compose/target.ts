@@ -26,7 +26,7 @@ import { importUserModule } from '../workloads/custom/module.ts';
 import type { UserFunctions, UserModule } from '../workloads/custom/module.ts';
 import type { MissingCapabilities } from './missing-capabilities.ts';
 import { createCommandWorkload } from './command-workload.ts';
-import { Probe, listProbeTemplates } from './probe.ts';
+import { Pattern, Probe, listProbeTemplates } from './probe.ts';
 import type { Project } from './project.ts';
 import { fillTemplate, findTemplateProblems } from './template.ts';
 import type { Variables } from './template.ts';
@@ -134,6 +134,11 @@ const TargetFields = z.strictObject({
     .max(2_000)
     .optional()
     .describe('a shell command that one client runs repeatedly as the workload'),
+  assertion: Pattern.optional().describe("a pattern for the command's failures that are bugs of the system"),
+  'expected-error': Pattern.optional().describe(
+    "a pattern for the command's failures that may happen during a fault",
+  ),
+  junit: FilePath.optional().describe('the path of the JUnit XML file that the command writes'),
   claims: Claims,
   gate: z.array(GateEntryFields).max(100).default([]),
 });
@@ -205,8 +210,13 @@ export async function readTargetDescription(
   const extensions: UserFunctions[] = [];
   if (userModule?.extensions) extensions.push(userModule.extensions);
   if (fields.command !== undefined) {
-    const composeDirectory = path.dirname(locate(fields.compose[0] ?? ''));
-    extensions.push(createCommandWorkload(fields.command, composeDirectory));
+    const commandOptions = {
+      cwd: path.dirname(toAbsolutePath(fields.compose[0] ?? '')),
+      assertion: fields.assertion,
+      expectedError: fields['expected-error'],
+      junitFile: fields.junit === undefined ? undefined : toAbsolutePath(fields.junit),
+    };
+    extensions.push(createCommandWorkload(fields.command, commandOptions));
   }
   extensions.push(...testExtensions);
 
@@ -325,6 +335,7 @@ function createTargetFileSchema(hasModuleAdapter: boolean | null) {
 function* findContradictions(target: TargetFields, hasModuleAdapter: boolean | null): Generator<Problem> {
   yield* checkServices(target);
   yield* checkAdapterUsage(target, hasModuleAdapter);
+  yield* checkCommandFields(target);
   yield* checkVariables(target);
   yield* checkAllProbes(target);
 }
@@ -387,6 +398,15 @@ function* rejectDataClaims(claims: TargetFields['claims'], claimsPath: FieldPath
         [...claimsPath, name],
         'needs an adapter, which tells the lab how to read and write keys. Add `adapter` to the target file',
       ];
+  }
+}
+
+function* checkCommandFields(target: TargetFields): Generator<Problem> {
+  if (target.command !== undefined) return;
+
+  for (const field of ['assertion', 'expected-error', 'junit'] as const) {
+    if (target[field] !== undefined)
+      yield [[field], 'applies only to a command. Add `command`, or remove this key'];
   }
 }
 

@@ -21,6 +21,7 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   'nothing takes effect twice': 'nada tem efeito duas vezes',
   'everything that was accepted is processed in the end': 'tudo o que foi aceito é processado no final',
   'the calls need the services that had faults': 'as chamadas precisam dos serviços que sofreram falhas',
+  'no assertion of the command fails': 'nenhuma asserção do comando falha',
   'every call ends': 'toda chamada termina',
   'no call that began before a graceful stop fails':
     'nenhuma chamada iniciada antes de uma parada ordenada falha',

@@ -1,0 +1,116 @@
+/** Real commands as workloads, evaluated by the checker `assertions`. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { CheckerSet } from '../core/checker.ts';
+import { LAB_EVENTS } from '../core/history/events.ts';
+import { History } from '../core/history/history.ts';
+import { collectDefaultClaims } from '../core/scenario/file.ts';
+import { createStandaloneContext } from '../core/standalone-context.ts';
+import { runClients } from '../core/workload.ts';
+import { newDirectory } from '../test/support/directory.ts';
+import { fakeCluster } from '../test/support/fake-target.ts';
+import { createComposeTargetSchema } from './schema.ts';
+import { readTargetDescription } from './target.ts';
+
+const ORDER = 'ASSERTION: the order exists 2 times';
+const PRINT_ORDER = `console.error('${ORDER}'); console.error('summary\\n'.repeat(1000));`;
+const WRONG_TOTAL = '<failure message="total &lt; 0"><![CDATA[in cart.js]]></failure>';
+const RESET = '<failure>read ECONNRESET</failure>';
+
+it('fails for a named assertion, at the time at which the command began', async () => {
+  const { finding, failedCallStart } = await runSuite(PRINT_ORDER, { assertion: '^ASSERTION' });
+  expect(finding).toMatchObject({
+    verdict: 'fail',
+    violations: [{ what: expect.stringContaining(ORDER), at: failedCallStart }],
+  });
+});
+
+it('is undecided about an unnamed assertion, and says how to name it', async () => {
+  const { finding } = await runSuite(PRINT_ORDER, {});
+  expect(finding?.verdict).toBe('unknown');
+  expect(finding?.detail).toMatch(/exists 2 times.*--assertion.*--expected-error/);
+});
+
+it('passes for an expected error', async () => {
+  const { finding } = await runSuite(PRINT_ORDER, { 'expected-error': 'exists' });
+  expect(finding?.verdict).toBe('pass');
+});
+
+it('ignores an assertion that fails while the project is starting', async () => {
+  const { finding } = await runSuite(PRINT_ORDER, { assertion: 'exists' }, 'starting');
+  expect(finding?.verdict).toBe('pass');
+});
+
+it.each([
+  [[RESET, WRONG_TOTAL], ['an assertion of the command failed: exit code 1: test 1 | total < 0']],
+  [[RESET, '<error>assert is not defined</error>', ''], []],
+])('classifies each test case of the JUnit report %j', async (results, violations) => {
+  const script = `fs.writeFileSync('junit.xml', ${JSON.stringify(formatReport(results))});`;
+  const { finding } = await runSuite(script, { junit: 'junit.xml' });
+  expect(finding?.verdict).not.toBe('unknown');
+  expect(finding?.violations.map(({ what }) => what)).toEqual(violations);
+});
+
+it('ignores a JUnit report that the failed command has not written', async () => {
+  const { finding } = await runSuite('', { junit: 'stale.xml' });
+  expect(finding?.verdict).toBe('pass');
+});
+
+it('refuses the fields of a command without a command', async () => {
+  const fields = { command: undefined, steady: { connect: true }, junit: 'junit.xml' };
+  await expect(runSuite('', fields)).rejects.toThrow('junit: applies only to a command');
+});
+
+function formatReport(results: readonly string[]): string {
+  const testCases = results.map((result, index) => `<testcase name="test ${index}">${result}</testcase>`);
+  return `<?xml version="1.0"?><testsuites><testsuite>${testCases.join('')}</testsuite></testsuites>`;
+}
+
+/** Runs a suite repeatedly. It runs `failureScript` and fails once, either at its start or in the steady state. */
+async function runSuite(failureScript: string, fields: object, phase: 'starting' | 'steady' = 'steady') {
+  const directory = newDirectory();
+  const write = (name: string, text = ''): void => writeFileSync(path.join(directory, name), text);
+  write('stale.xml', formatReport([WRONG_TOTAL]));
+  write(
+    'suite.cjs',
+    `const fs = require('node:fs');
+    if (fs.existsSync('fail')) { fs.rmSync('fail'); process.exitCode = 1; ${failureScript} }`,
+  );
+  if (phase === 'starting') write('fail');
+
+  const source = JSON.stringify({
+    name: 'shop',
+    compose: ['compose.yml'],
+    services: { db: { ports: { http: 80 } } },
+    clients: { port: 'http' },
+    command: 'node suite.cjs',
+    ...fields,
+  });
+  const target = await readTargetDescription(path.join(directory, 'target.yml'), source);
+  const cluster = Object.assign(fakeCluster(target), { runId: 'run' });
+  Object.assign(cluster.nodes[0] ?? {}, { endpoint: () => ({ host: 'localhost', port: 1 }) });
+
+  const schema = createComposeTargetSchema(target, 1);
+  const claims = collectDefaultClaims(schema).claims as Record<string, true>;
+  const checkers = schema.workloads.flatMap((workload) => workload.createCheckers(claims));
+  const checkerSet = new CheckerSet(checkers, ['db']);
+
+  const history = new History(null);
+  const failure = Promise.withResolvers<number>();
+  let latestCallStart = 0;
+  history.addListener((op) => {
+    checkerSet.add(op);
+    if (op.type === 'invoke') latestCallStart = op.time;
+    if (op.error !== undefined) failure.resolve(latestCallStart);
+    if (phase === 'steady' && LAB_EVENTS.mark.is(op)) write('fail');
+  });
+
+  const context = createStandaloneContext(cluster as never, history);
+  const clients = schema.workloads.flatMap((workload) => workload.open(context, { claims } as never) ?? []);
+  await runClients(context, clients, async () => {
+    await failure.promise;
+  });
+
+  const finding = checkerSet.evaluate().find(({ checker }) => checker === 'assertions');
+  return { finding, failedCallStart: await failure.promise };
+}
