@@ -140,7 +140,7 @@ const OPTIONS = {
   start: new Option('--no-start', 'do not start the project; infer the target from the compose files alone'),
   startLimit: new Option(
     '--start-limit <time>',
-    'how long the services may take to start, up to 10m',
+    'how long the services may take to start, up to 2h',
   ).argParser(parseDurationMs),
   trust: new Option(
     '--trust <fingerprint>',

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import { MAX_NODES } from '../core/fault-spec.ts';
-import { BadFileError, toPortablePath } from '../core/util/files.ts';
+import { BadFileError, MAX_DURATION_MS, toPortablePath } from '../core/util/files.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { START_LIMIT_MS } from './cluster.ts';
@@ -74,8 +74,6 @@ const STARTUP_SAFETY_FACTOR = 2;
 const MIN_RECOVERY_BUDGET_MS = 30_000;
 /** The drafted recovery budget is rounded up to a multiple of this time. */
 const RECOVERY_BUDGET_STEP_MS = 10_000;
-/** A duration in a target file may be at most ten minutes. */
-const MAX_DURATION_SECONDS = 600;
 const MAX_TARGET_NAME_CHARS = 40;
 
 /** Matches a duration as compose writes it, such as `1m30s`, and captures the hours, minutes and seconds. */
@@ -509,7 +507,7 @@ function getLongestStartPeriodMs(services: readonly SurveyedService[]): number {
 
 /** Formats a duration for a target file, such as `30s`. The result is rounded up, and capped at the maximum. */
 function formatSeconds(durationMs: number): string {
-  return `${Math.min(MAX_DURATION_SECONDS, Math.ceil(durationMs / 1_000))}s`;
+  return `${Math.ceil(Math.min(MAX_DURATION_MS, durationMs) / 1_000)}s`;
 }
 
 function toRelativePaths(directory: string, files: readonly string[]): readonly string[] {

@@ -20,8 +20,10 @@ import { createNeededWorkload } from './needed-workload.ts';
 import { listServiceDependencies, listNodeNames, scaleTarget, isClientFacing } from './target.ts';
 import type { TargetDescription } from './target.ts';
 
-/** How long the target's `command`, such as `npm test`, may take to succeed. The value is an estimate. */
+/** How long the target's `command`, such as `npm test`, may keep failing. The value is an estimate. */
 const COMMAND_LIMIT_MS = 120_000;
+/** How long the first run of the command may take (30 minutes). The limit only has to end a command that hangs. */
+const FIRST_COMMAND_LIMIT_MS = 1_800_000;
 
 /**
  * The part of the schema that all target files have in common. Its layout (the names of nodes, services and ports) is
@@ -56,8 +58,10 @@ export function createComposeTargetSchema(description: TargetDescription, stable
   };
 
   // The lab waits for every kind of call to succeed. A run of the target's `command` counts as one call.
-  const successLimitMs = description.command === undefined ? undefined : COMMAND_LIMIT_MS;
-  const extendedFields = addUserExtensions(builtInSchema, description.extensions, successLimitMs);
+  const extendedFields =
+    description.command === undefined
+      ? addUserExtensions(builtInSchema, description.extensions)
+      : addUserExtensions(builtInSchema, description.extensions, COMMAND_LIMIT_MS, FIRST_COMMAND_LIMIT_MS);
   return { ...builtInSchema, ...extendedFields };
 }
 

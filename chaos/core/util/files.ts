@@ -228,15 +228,16 @@ function findListEntry(list: YAMLSeq, key: PropertyKey): YamlEntry | undefined {
 }
 
 const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
-const MAX_DURATION_MS = 600_000;
+/** Two hours, which leaves room for time limits that are a multiple of a slow test suite's duration. */
+export const MAX_DURATION_MS = 7_200_000;
 
 /**
- * Accepts a duration of at most ten minutes, such as `250ms`, `1.5s`, `2m` or a number of ms, and converts it to ms.
+ * Accepts a duration of at most two hours, such as `250ms`, `1.5s`, `2m` or a number of ms, and converts it to ms.
  */
 export const Duration = z
   .union([z.number(), z.string()], 'must be a time like 250ms, 5s or 2m')
   .transform((duration) => (typeof duration === 'number' ? duration : parseDurationMs(duration)))
-  .refine((ms) => ms >= 0 && ms <= MAX_DURATION_MS, 'must be a time like 250ms, 5s or 2m, at most 10m');
+  .refine((ms) => ms >= 0 && ms <= MAX_DURATION_MS, 'must be a time like 250ms, 5s or 2m, at most 120m');
 
 /** Returns NaN if the text is not a duration. NaN then fails the range check of `Duration`. */
 function parseDurationMs(text: string): number {

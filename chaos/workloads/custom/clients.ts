@@ -29,8 +29,13 @@ export interface CustomClientsOptions {
   readonly invoke: FunctionInvoker;
   /** The claims, which are the properties that the run checks, by name. A claim may have a budget (a time limit). */
   readonly claims: RunClaims;
-  /** How long the lab waits for every kind of call to succeed, before the first fault and after each recovery. */
+  /**
+   * How long the lab waits for every kind of call to succeed, before the first fault and after each recovery. After a
+   * recovery, the budget of the claim `recovery` replaces this limit.
+   */
   readonly successLimitMs: number;
+  /** Before the first fault, a call that is still running extends the wait up to this limit. */
+  readonly firstCallLimitMs: number;
 }
 
 /** The settings of a user's workload, without its functions. */
@@ -44,6 +49,12 @@ export interface CustomWorkload {
   readonly calls: readonly string[];
   /** Whether the workload submits items, and can list them at the end. */
   readonly hasItems: boolean;
+}
+
+interface OpenCall {
+  /** The kind of call, such as `orders.submit`. */
+  readonly callName: string;
+  readonly invokedAt: number;
 }
 
 /** The recent results of one kind of call, such as `orders.submit`. */
@@ -60,6 +71,9 @@ interface CallStatus {
 export const DEFAULT_SETTLE_LIMIT_MS = 20_000;
 const DEFAULT_CLIENT_COUNT = 4;
 const POLL_INTERVAL_MS = 250;
+const PROGRESS_INTERVAL_MS = 20_000;
+/** After a fault, a client must end its open call before it can make a call that shows the recovery. */
+const CALLS_PER_RECOVERY = 2;
 const STOP_POLL_INTERVAL_MS = 10;
 /** One attempt of a check or a list may take at least this long, even if the overall limit is shorter. */
 const MIN_ATTEMPT_TIMEOUT_MS = 10_000;
@@ -88,12 +102,14 @@ export class CustomClients implements WorkloadClients {
   /** The keys have the form `<workload>.<call>`. */
   readonly #statusByCallName = new Map<string, CallStatus>();
   readonly #stopController = new AbortController();
-  /** Maps the controller that aborts an open call to the time at which that call began. */
-  readonly #openCalls = new Map<AbortController, number>();
+  /** The key of each open call is the controller that aborts the call. */
+  readonly #openCalls = new Map<AbortController, OpenCall>();
   readonly #clientLoops: Promise<void>[] = [];
   /** The format of each workload's latest list. See `detectListFormat`. */
   readonly #listFormatByWorkload = new Map<string, 'ids' | 'flags' | undefined>();
   #lastHealedAt = 0;
+  /** How long it took at the start until every kind of call had succeeded. No first success was slower than this. */
+  #firstSuccessMs = 0;
 
   /** @param servers The nodes that serve clients. */
   constructor(context: RunContext, servers: readonly ClusterNode[], options: CustomClientsOptions) {
@@ -110,16 +126,7 @@ export class CustomClients implements WorkloadClients {
   async start(): Promise<void> {
     const { workloads, successLimitMs } = this.#options;
     for (const workload of workloads) this.#startClients(workload);
-
-    // The time 0 is the start of the run, so any success counts.
-    const callProblem = await this.#waitForNoProblem(successLimitMs, async () =>
-      this.#describeFailingCalls(0),
-    );
-    if (callProblem !== null)
-      throw new NotSteadyError(
-        `a call of the workload never succeeded in ${successLimitMs / 1000} s, although no fault had been ` +
-          `injected yet. Check that the call works against the healthy system: ${callProblem}`,
-      );
+    await this.#waitForFirstSuccesses();
 
     for (const { name, hasItems } of workloads) {
       if (!hasItems) continue;
@@ -145,14 +152,15 @@ export class CustomClients implements WorkloadClients {
 
   /** Waits until every kind of call has succeeded again after the faults were healed. */
   async recover(healedAt: number): Promise<void> {
-    const { successLimitMs } = this.#options;
-    const problem = await this.#waitForNoProblem(successLimitMs, async () =>
-      this.#describeFailingCalls(healedAt),
-    );
+    const { claims, successLimitMs } = this.#options;
+    const defaultLimitMs = successLimitMs + Math.round(CALLS_PER_RECOVERY * this.#firstSuccessMs);
+    const limitMs = findBudgetMs(claims, 'recovery') ?? defaultLimitMs;
+
+    const problem = await this.#waitForNoProblem(limitMs, async () => this.#describeFailingCalls(healedAt));
     if (problem !== null)
       throw new LimitExceededError(
         'each call of the workload to succeed again after the fault',
-        successLimitMs,
+        limitMs,
         problem,
       );
   }
@@ -167,7 +175,7 @@ export class CustomClients implements WorkloadClients {
     this.#stopController.abort();
 
     while (this.#openCalls.size > 0) {
-      for (const [callController, invokedAt] of this.#openCalls) {
+      for (const [callController, { invokedAt }] of this.#openCalls) {
         // Only the time since the last fault was healed counts towards the limit.
         const faultFreeMs = history.now() - Math.max(invokedAt, this.#lastHealedAt);
         if (signal.aborted || faultFreeMs > callLimitMs) callController.abort();
@@ -205,6 +213,52 @@ export class CustomClients implements WorkloadClients {
       this.#clientLoops.push(this.#runClient(workload, clientIndex));
   }
 
+  /**
+   * Waits until every kind of call has succeeded once. A call that began within the success limit may finish, because a
+   * slow call is no sign of a broken system.
+   *
+   * @throws NotSteadyError if some kind of call does not succeed in time.
+   */
+  async #waitForFirstSuccesses(): Promise<void> {
+    const { history, time, signal, reportProgress } = this.#context;
+    const { successLimitMs, firstCallLimitMs } = this.#options;
+    const startedAt = history.now();
+    let nextProgressMs = PROGRESS_INTERVAL_MS;
+
+    // The time 0 is the start of the run, so any success counts.
+    while (this.#describeFailingCalls(0) !== null) {
+      const elapsedMs = history.now() - startedAt;
+      const elapsedSeconds = Math.floor(elapsedMs / 1000);
+      const runningCalls = this.#listRunningFirstCalls(startedAt + successLimitMs);
+
+      const limitMs = runningCalls.length > 0 ? Math.max(successLimitMs, firstCallLimitMs) : successLimitMs;
+      if (elapsedMs >= limitMs)
+        throw new NotSteadyError(
+          `a call of the workload never succeeded in ${elapsedSeconds} s, although no fault had been ` +
+            `injected yet. Check that the call works against the healthy system: ${this.#describeFailingCalls(0)}`,
+        );
+
+      if (elapsedMs >= nextProgressMs) {
+        nextProgressMs = elapsedMs + PROGRESS_INTERVAL_MS;
+        reportProgress(
+          `still waiting for the first successful call after ${elapsedSeconds} s: ${this.#describeFailingCalls(0)}`,
+        );
+      }
+
+      await time.wait(POLL_INTERVAL_MS, signal);
+      signal.throwIfAborted();
+    }
+    this.#firstSuccessMs = history.now() - startedAt;
+  }
+
+  /** Lists the open calls that began before this time, and whose kind of call has never succeeded. */
+  #listRunningFirstCalls(beforeTime: number): readonly OpenCall[] {
+    return [...this.#openCalls.values()].filter(({ callName, invokedAt }) => {
+      const hasSucceeded = (this.#statusByCallName.get(callName)?.lastSuccessAt ?? -1) >= 0;
+      return !hasSucceeded && invokedAt < beforeTime;
+    });
+  }
+
   /** Calls randomly chosen functions of the workload, one at a time, until the clients are stopped. */
   async #runClient(workload: CustomWorkload, clientIndex: number): Promise<void> {
     const { time, random } = this.#context;
@@ -231,7 +285,7 @@ export class CustomClients implements WorkloadClients {
     // `f` is the history's name for the function that is called.
     const { invokedAt, complete } = history.invoke({ f: callName, value: input, node: node?.name });
     const callController = new AbortController();
-    this.#openCalls.set(callController, invokedAt);
+    this.#openCalls.set(callController, { callName, invokedAt });
 
     const path = getFunctionPath(workload, functionName);
     const result = await this.#invokeFunction(

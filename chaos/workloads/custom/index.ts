@@ -30,6 +30,8 @@ import type { UserFunctions } from './module.ts';
 const DEFAULT_CALL_LIMIT_MS = 60_000;
 /** How long the lab waits by default for every kind of call to succeed. The value is a guess. */
 const DEFAULT_SUCCESS_LIMIT_MS = 30_000;
+/** How long a first call may run by default. This is as long as the nodes of a project may take to get ready. */
+const DEFAULT_FIRST_CALL_LIMIT_MS = 120_000;
 
 /**
  * Returns the workloads and fault kinds of the target, with the user's definitions added. The caller merges these two
@@ -38,12 +40,14 @@ const DEFAULT_SUCCESS_LIMIT_MS = 30_000;
  * @param sources The places in which the user has defined functions, such as a test and a module.
  * @param successLimitMs How long the lab waits for every kind of call to succeed, before the first fault and after each
  *   recovery.
+ * @param firstCallLimitMs How long the lab waits before the first fault for a call that is still running.
  * @throws BadFileError if a definition is invalid.
  */
 export function addUserExtensions(
   target: TargetSchema,
   sources: readonly UserFunctions[],
   successLimitMs = DEFAULT_SUCCESS_LIMIT_MS,
+  firstCallLimitMs = DEFAULT_FIRST_CALL_LIMIT_MS,
 ): Pick<TargetSchema, 'workloads' | 'faults'> {
   // `parseDefinitions` rejects a user's check that is named like a claim of one of the target's workloads. This
   // function adds workloads too (`custom`, which runs the user's code, and one that checks calls). They are first added
@@ -70,6 +74,7 @@ export function addUserExtensions(
         checkNames,
         claims,
         successLimitMs,
+        firstCallLimitMs,
         invoke: createCombinedInvoker(sources, cluster),
       });
     },

@@ -1,0 +1,92 @@
+/** How long the clients wait for slow calls. The clock is virtual. */
+import { jest } from '@jest/globals';
+import { History } from '../../core/history/history.ts';
+import type { RunClaims } from '../../core/history/properties.ts';
+import { createStandaloneContext } from '../../core/standalone-context.ts';
+import type { Time } from '../../core/util/time.ts';
+import { CustomClients } from './clients.ts';
+
+const MINUTE_MS = 60_000;
+const VIRTUAL_TIME: Time = {
+  now: () => Date.now(),
+  getEpochMs: () => Date.now(),
+  wait: (ms) => new Promise((resolve) => void setTimeout(resolve, ms)),
+};
+
+beforeEach(() => void jest.useFakeTimers());
+afterEach(() => void jest.useRealTimers());
+
+it('waits for a first call that outlasts the success limit, and reports progress', async () => {
+  const { clients, progressLines } = createClients({ durationMs: 70_000, works: true });
+  expect(await settle(clients.start())).toBe('done');
+  expect(progressLines.map((line) => /^still waiting.* (\d+) s/.exec(line)?.[1])).toEqual(['20', '40', '60']);
+});
+
+it.each([
+  ['hangs', 60 * MINUTE_MS, 300],
+  ['fails slowly', 70_000, 70],
+  ['fails quickly', 1_000, 30],
+])('gives up on a first call that %s', async (_behaviour, durationMs, seconds) => {
+  const { clients } = createClients({ durationMs, works: false });
+  expect(await settle(clients.start())).toContain(`never succeeded in ${seconds} s`);
+});
+
+it.each([
+  [{ recovery: 3 * MINUTE_MS }, 'done'],
+  [{ recovery: 5_000 }, 'timed out after 5 s'],
+  [{}, 'timed out after 32'],
+])('waits after an outage of two minutes as long as the claims %j allow', async (claims, result) => {
+  const call = { durationMs: 1_000, works: true };
+  const { clients, history } = createClients(call, claims);
+  await settle(clients.start());
+
+  call.works = false;
+  setTimeout(() => Object.assign(call, { works: true }), 2 * MINUTE_MS);
+  expect(await settle(clients.recover(history.now()))).toContain(result);
+});
+
+it('leaves a slow call enough time to recover if no claim sets a limit', async () => {
+  const { clients, history } = createClients({ durationMs: 70_000, works: true });
+  await settle(clients.start());
+  expect(await settle(clients.recover(history.now()))).toBe('done');
+});
+
+function createClients(
+  call: { readonly durationMs: number; readonly works: boolean },
+  claims: RunClaims = {},
+) {
+  const history = new History(null);
+  history.useClock(VIRTUAL_TIME);
+  const progressLines: string[] = [];
+  const context = {
+    ...createStandaloneContext({ runId: 'run' } as never, history),
+    time: VIRTUAL_TIME,
+    reportProgress: (line: string) => void progressLines.push(line),
+  };
+
+  const clients = new CustomClients(context, [], {
+    workloads: [{ name: 'command', clients: 1, everyMs: 0, calls: ['run'], hasItems: false }],
+    checkNames: [],
+    claims,
+    successLimitMs: 30_000,
+    firstCallLimitMs: 5 * MINUTE_MS,
+    invoke: async () => {
+      await VIRTUAL_TIME.wait(call.durationMs);
+      return call.works ? { outcome: 'ok' } : { outcome: 'info', error: 'refused' };
+    },
+  });
+  return { clients, history, progressLines };
+}
+
+/** Advances the clock until the task has ended. Returns `done`, or the message of the task's error. */
+async function settle(task: Promise<void>): Promise<string> {
+  let result: string | undefined;
+  void task.then(
+    () => (result = 'done'),
+    (error: Error) => (result = error.message),
+  );
+  for (;;) {
+    await jest.advanceTimersByTimeAsync(1_000);
+    if (result !== undefined) return result;
+  }
+}
