@@ -2,14 +2,17 @@
  * Finds out whether the faults of a run hit nodes that the clients need. A fault on any other node proves nothing. For
  * example, a static page keeps working when the database dies.
  *
- * A node counts as needed if clients send their requests to it, or if a call failed during its fault. It also counts as
- * needed if it has clearly more network traffic while the clients run than while they are stopped. This last rule
- * covers systems that hide a fault from their clients.
+ * A node counts as needed if clients send their requests to it, if a call failed during its fault, or if a call waited
+ * until its fault was healed. It also counts as needed if it has clearly more network traffic while the clients run
+ * than while they are stopped. This last rule covers systems that hide a fault from their clients.
  *
  * The result is written to the history, where the checker `needed` in ./claims.ts reads it.
  */
 import { CallTracker } from '../core/history/call.ts';
+import type { Call } from '../core/history/call.ts';
+import { FAULT_EVENT } from '../core/history/events.ts';
 import type { RunContext } from '../core/run-context.ts';
+import { computeQuantile } from '../core/util/quantile.ts';
 import type { WorkloadClients, TargetWorkload } from '../core/workload.ts';
 import { isCustomCall } from '../workloads/custom/history.ts';
 import { NEEDED_CHECKS, UNNEEDED_NODES_EVENT } from './claims.ts';
@@ -31,6 +34,23 @@ const MIN_TRAFFIC_FACTOR = 2;
  * calls a second by default.
  */
 const MIN_EXTRA_PACKETS = 10;
+/**
+ * A call counts as delayed if its duration exceeds this threshold, whose margins are guesses for a busy machine:
+ *
+ *   MIN_DELAY_FACTOR * usual duration + MIN_EXTRA_DELAY_MS
+ */
+const MIN_DELAY_FACTOR = 2;
+const MIN_EXTRA_DELAY_MS = 500;
+/** The usual duration is this quantile of the calls before any fault. It leaves out a few slow calls at the start. */
+const USUAL_DURATION_QUANTILE = 0.9;
+
+interface WatchedFault {
+  readonly nodes: readonly string[];
+  /** Whether the lab has begun to remove the fault. Waiting calls may end before the removal is complete. */
+  isHealing: boolean;
+  /** Infinity while the fault is active. */
+  healedAt: number;
+}
 
 /**
  * Creates the workload that collects the data for the claim `needed`, which states that the faults hit needed nodes. A
@@ -54,9 +74,9 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
 
   // `cluster.servers` are the nodes to which clients send their requests.
   const neededNodes = new Set(cluster.servers.map(({ name }) => name));
-  // Each element of these two collections is the list of nodes that one fault affects.
-  const nodesPerFault: (readonly string[])[] = [];
-  const nodesPerActiveFault = new Set<readonly string[]>();
+  const faultsById = new Map<number, WatchedFault>();
+  /** The durations of the successful calls before any fault, by the name of the called function. */
+  const usualDurationsByName = new Map<string, number[]>();
 
   const callTracker = new CallTracker();
   let completedCallCount = 0;
@@ -67,17 +87,37 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
   let packetsUnderLoad: ReadonlyMap<string, number> = new Map();
   let callCountUnderLoad = 0;
 
+  const recordUsualDuration = ({ f: name, invokedAt, endedAt }: Call): void => {
+    const durationsMs = usualDurationsByName.get(name) ?? [];
+    durationsMs.push(endedAt - invokedAt);
+    usualDurationsByName.set(name, durationsMs);
+  };
+
+  /** Checks whether a call that has just ended was affected by the fault. */
+  const isAffected = (call: Call, fault: WatchedFault): boolean => {
+    const isFaultActive = fault.healedAt === Infinity;
+    if (isFaultActive && call.outcome !== 'ok') return true;
+
+    const hasOutlastedFault = fault.isHealing && call.invokedAt < fault.healedAt;
+    return hasOutlastedFault && isDelayed(call, usualDurationsByName.get(call.f));
+  };
+
   history.addListener((op) => {
+    if (FAULT_EVENT.is(op) && op.value.phase === 'lifting') {
+      const fault = faultsById.get(op.value.id);
+      if (fault !== undefined) fault.isHealing = true;
+    }
+
     // The history records the start and the end of a call separately. The tracker returns the call when it ends.
     const call = callTracker.add(op);
     if (call === null) return;
 
     completedCallCount += 1;
     if (!hasCustomCalls) hasCustomCalls = isCustomCall(call);
-    if (call.outcome !== 'ok') {
-      const affectedNodes = [...nodesPerActiveFault].flat();
-      for (const name of affectedNodes) neededNodes.add(name);
-    }
+    if (faultsById.size === 0 && call.outcome === 'ok') recordUsualDuration(call);
+
+    const noticedFaults = [...faultsById.values()].filter((fault) => isAffected(call, fault));
+    for (const name of noticedFaults.flatMap(({ nodes }) => nodes)) neededNodes.add(name);
   });
 
   /**
@@ -93,6 +133,7 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
 
     const isUnneeded = (name: string): boolean =>
       !neededNodes.has(name) && !nodesWithUsedProxy.includes(name);
+    const nodesPerFault = Array.from(faultsById.values(), ({ nodes }) => nodes);
     const unneededNodes = nodesPerFault.filter((faultNodes) => faultNodes.every(isUnneeded)).flat();
     return [...new Set(unneededNodes)];
   };
@@ -117,14 +158,14 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
 
   return {
     // The lab calls this just before it injects a fault.
-    watch: ({ spec, nodes }) => {
+    watch: ({ id, spec, nodes }) => {
       // For a partition that cuts off some nodes from the rest, only the nodes that are cut off count as affected.
-      const affectedNodes = spec.isolated ?? nodes;
-      nodesPerFault.push(affectedNodes);
-      nodesPerActiveFault.add(affectedNodes);
+      const fault: WatchedFault = { nodes: spec.isolated ?? nodes, isHealing: false, healedAt: Infinity };
+      faultsById.set(id, fault);
       return {
-        onHealed: () => {
-          nodesPerActiveFault.delete(affectedNodes);
+        onHealed: (healedAt) => {
+          fault.isHealing = true;
+          fault.healedAt = healedAt;
         },
       };
     },
@@ -150,4 +191,12 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
       history.add(UNNEEDED_NODES_EVENT.createOp(listUnneededNodes()));
     },
   };
+}
+
+/** Checks whether the call was clearly slower than usual. Without any usual durations, no call counts as delayed. */
+function isDelayed({ invokedAt, endedAt }: Call, usualDurationsMs: readonly number[] | undefined): boolean {
+  if (usualDurationsMs === undefined) return false;
+
+  const usualMs = computeQuantile(usualDurationsMs, USUAL_DURATION_QUANTILE);
+  return endedAt - invokedAt > MIN_DELAY_FACTOR * usualMs + MIN_EXTRA_DELAY_MS;
 }
