@@ -9,6 +9,24 @@ import { isProbablyJob, surveyServices } from './survey.ts';
 import { TargetFile } from './target.ts';
 
 describe('the draft for a project', () => {
+  it.each([
+    ['^3', 1],
+    [undefined, 0],
+  ])('warns of a probe that only redirects (ok: %s)', async (ok, warningCount) => {
+    const project = Project.parse({ name: 'blog', services: { web: published(80) } });
+    const surveyed = await surveyServices(project, async () => []);
+    const services = surveyed.map((service) => ({
+      ...service,
+      ports: service.ports.map((port) => ({ ...port, probe: { http: 'GET /', ok } })),
+    }));
+
+    const lines: string[] = [];
+    draftTargetAndScenario(project, { services }, (line) => void lines.push(line));
+    expect(lines.filter((line) => line.startsWith('warning: GET / is only redirected'))).toHaveLength(
+      warningCount,
+    );
+  });
+
   it('asks the web server at the path of its health check, and leaves jobs alone', async () => {
     const { target, steps } = await drafted({
       db: { image: 'postgres' },

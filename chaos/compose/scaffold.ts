@@ -199,8 +199,24 @@ export function draftTargetAndScenario(
     ...draftClientFields(entryPoint, project),
     ...draftTimeLimitFields(knowledge),
   };
+  warnIfProbeIsRedirected(target.steady, reportProgress);
+
   const scenario = draftScenario(project, knowledge, entryPoint, listedServices, reportProgress);
   return { target, scenario };
+}
+
+function warnIfProbeIsRedirected(
+  probe: { readonly http?: string | undefined; readonly ok?: string | undefined },
+  reportProgress: (line: string) => void,
+): void {
+  // ./observation.ts sets this pattern if the best response that it got from the port had a 3xx status.
+  if (probe.ok !== '^3') return;
+
+  reportProgress(
+    `warning: ${probe.http} is only redirected (3xx), perhaps to a login or an installer, so it hardly shows that ` +
+      'the project works. In the target file, use a request that gets a 2xx response, and add `setup` if the ' +
+      'project must be installed first',
+  );
 }
 
 /** Reports which compose files the lab reads, and warns if it leaves out the override file next to them. */

@@ -34,15 +34,8 @@ export function createRecoveryChecker(budgetMs: number | null): Checker {
     // ignores that id, so 0 is a placeholder.
     const finding = checkBudget(observed, formatRecoveryMeasurementName(0), budgetMs ?? Infinity);
 
-    // `f` is the kind of an operation. If the probe gets a 4xx response even from a healthy system, it says little
-    // about a recovery, so a warning is added.
-    const has4xxProbe = observed.operations.some(
-      (operation) => operation.f === 'probe' && operation.value === '4xx',
-    );
-    const detail = has4xxProbe
-      ? `${finding.detail}; warning: the \`steady\` request got a 4xx response even before the ` +
-        'faults. Set `steady` in the target file to a request that succeeds'
-      : finding.detail;
+    const warning = findProbeWarning(observed);
+    const detail = warning === null ? finding.detail : `${finding.detail}; warning: ${warning}`;
 
     // `requireCoverage` changes a pass to `unknown` unless its conditions are met. Here, each kind of operation must
     // have succeeded after the last fault.
@@ -55,6 +48,27 @@ export function createRecoveryChecker(budgetMs: number | null): Checker {
     claim: 'after each fault, all nodes serve as before in time',
     begin,
   };
+}
+
+/** Returns a warning if the responses that the probe accepts say little about a recovery, and otherwise null. */
+function findProbeWarning({ operations }: Observations): string | null {
+  // `f` is the kind of an operation. The value of a successful HTTP probe is the class of its status.
+  const successfulProbes = operations.filter(({ f, outcome }) => f === 'probe' && outcome === 'ok');
+  const statusClasses = new Set(successfulProbes.map(({ value }) => value));
+
+  if (statusClasses.has('4xx')) {
+    return (
+      'the `steady` request got a 4xx response even before the faults. Set `steady` in the target file to a ' +
+      'request that succeeds'
+    );
+  }
+  if (statusClasses.has('3xx') && statusClasses.size === 1) {
+    return (
+      'the `steady` request was only ever redirected (3xx), perhaps to a login or an installer. Set `steady` in ' +
+      'the target file to a request that gets a 2xx response'
+    );
+  }
+  return null;
 }
 
 /**
