@@ -6,17 +6,28 @@
  * Similar messages are counted as one group. Two messages have the same pattern, and belong to the same group, if they
  * differ only in words that contain digits.
  */
+import { stripVTControlCharacters } from 'node:util';
 import type { Cluster } from '../cluster.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../history/events.ts';
 import type { InferOp, Op } from '../history/op.ts';
 import type { Diagnosis } from './results.ts';
+import { findStackFrame, isContinuationLine } from './stack-trace.ts';
 
 const MAX_GROUPS_SHOWN = 3;
 const MAX_PATTERNS = 2_000;
 const MAX_LINE_CHARS = 300;
-/** `extractLastLogLines` returns this many lines, and searches this many characters at the end of the log for them. */
+/** Stack frames are searched only in this many characters of a line. */
+const MAX_TRACE_LINE_CHARS = 1_000;
+/** The text of a crash has this many lines if the log ends without an error. */
 const LAST_LINES_COUNT = 4;
+// The error that has ended a process is searched within these three limits from the end of its log. They are guesses.
 const LOG_TAIL_CHARS = 200_000;
+const CRASH_PERIOD_MS = 5_000;
+const MAX_CRASH_MESSAGES = 10;
+/** Matches a message whose level is a warning. The level stands near the beginning, before any word for an error. */
+const WARNING_WORDS = /^(?:(?!error|exception|fatal|panic).){0,80}warn(?:ing)?\b/i;
+/** Matches the lines that runtimes and package managers print after any crash. */
+const EXIT_NOTICE = /^(?:Node\.js v\d|npm (?:ERR!|error|notice)|error Command failed|exit status \d)/;
 const ERROR_WORDS = /error|exception|fatal|panic|fail|refused|time[d ]*out|\b(emerg|crit)\b/i;
 /** This bonus exceeds any realistic count, so errors rank above all other messages. */
 const ERROR_RANK_BONUS = 1e9;
@@ -120,7 +131,10 @@ export class DiagnosisBuilder {
   ): Pick<NodeDiagnosis, 'firstError' | 'lines'> {
     const patternsBeforeFault = new Set<string>();
     const newGroups = new Map<string, MessageGroup>();
-    for (const { text, epochMs } of parseLogLines(log)) {
+    const logLines = parseLogLines(log);
+    for (const { text, epochMs } of logLines) {
+      if (isContinuationLine(text)) continue;
+
       const time = toRunTime(epochMs);
       if (time >= this.#firstFaultAt) {
         if (!patternsBeforeFault.has(toMessagePattern(text))) countMessage(newGroups, text, time);
@@ -133,17 +147,59 @@ export class DiagnosisBuilder {
     }
 
     // The first error is reported separately, so it is removed from the other messages.
-    const firstError = [...newGroups.values()].find(({ text }) => ERROR_WORDS.test(text)) ?? null;
-    newGroups.delete(toMessagePattern(firstError?.text ?? ''));
+    const errorEntry = [...newGroups].find(([, { text }]) => ERROR_WORDS.test(text));
+    if (errorEntry === undefined) return { firstError: null, lines: selectTopGroups(newGroups) };
+    const [errorPattern, errorGroup] = errorEntry;
+    newGroups.delete(errorPattern);
+
+    const errorIndex = logLines.findIndex(
+      ({ text, epochMs }) => toRunTime(epochMs) === errorGroup.at && toMessagePattern(text) === errorPattern,
+    );
+    const texts = logLines.map(({ text }) => text.slice(0, MAX_TRACE_LINE_CHARS));
+    const frame = findStackFrame(texts, errorIndex)?.slice(0, MAX_LINE_CHARS);
+    const firstError = frame === undefined ? errorGroup : { ...errorGroup, frame };
     return { firstError, lines: selectTopGroups(newGroups) };
   }
 }
 
-/** Returns the last few lines of a log, without the lines that belong to a stack trace or to a printed object. */
+/**
+ * Returns the lines at the end of a log that explain why the process has ended. These are the last error with its most
+ * telling stack frame and its root cause, and the last message. Without an error, they are the last few messages.
+ */
 export function extractLastLogLines(log: string): string {
-  const logTail = log.slice(-LOG_TAIL_CHARS);
-  const lastLines = parseLogLines(logTail).slice(-LAST_LINES_COUNT);
-  return lastLines.map(({ text }) => text.slice(0, MAX_LINE_CHARS)).join('\n');
+  const logLines = parseLogLines(log.slice(-LOG_TAIL_CHARS));
+  const texts = logLines.map(({ text }) => text.slice(0, MAX_TRACE_LINE_CHARS));
+  const endEpochMs = logLines.at(-1)?.epochMs ?? 0;
+
+  const messages = logLines
+    .map((line, index) => ({ ...line, index }))
+    .filter(({ text }) => !isContinuationLine(text) && !EXIT_NOTICE.test(text));
+  const finalMessages = messages
+    .filter(({ text, epochMs }) => endEpochMs - epochMs <= CRASH_PERIOD_MS && !WARNING_WORDS.test(text))
+    .slice(-MAX_CRASH_MESSAGES);
+
+  const errors = finalMessages.filter(({ text }) => ERROR_WORDS.test(text));
+  if (errors.length === 0) {
+    const shownMessages =
+      finalMessages.length > 0 ? finalMessages.slice(-LAST_LINES_COUNT) : messages.slice(-1);
+    return joinDistinctLines(shownMessages.map(({ text }) => text));
+  }
+
+  // A program may log an error with its trace, and then a short line such as "fatal: giving up".
+  const tracedError = errors.findLast(({ index }) => findStackFrame(texts, index) !== undefined);
+  const traceSummary = tracedError === undefined ? [] : summarizeTrace(texts, tracedError.index);
+  return joinDistinctLines([...traceSummary, errors.at(-1)?.text, finalMessages.at(-1)?.text]);
+}
+
+/** Returns the error's line, its most telling frame, and the root cause that Java prints at the end of a trace. */
+function summarizeTrace(texts: readonly string[], errorIndex: number): readonly (string | undefined)[] {
+  const rootCause = texts.slice(errorIndex).findLast((text) => text.startsWith('Caused by: '));
+  return [texts[errorIndex], `  at ${findStackFrame(texts, errorIndex)}`, rootCause];
+}
+
+function joinDistinctLines(lines: readonly (string | undefined)[]): string {
+  const shortenedLines = lines.flatMap((line) => line?.slice(0, MAX_LINE_CHARS) ?? []);
+  return [...new Set(shortenedLines)].join('\n');
 }
 
 /** Returns the message without the words that contain digits, such as ids, counts and times. */
@@ -155,7 +211,7 @@ export function toMessagePattern(message: string): string {
 /** Formats a diagnosis as lines of text, for a terminal or for the failure message of a test. */
 export function formatDiagnosis({ nodes, failedCalls }: Diagnosis): readonly string[] {
   const failedCallLines =
-    failedCalls.length === 0 ? [] : ['calls that failed:', ...failedCalls.map(formatGroup)];
+    failedCalls.length === 0 ? [] : ['calls that failed:', ...failedCalls.flatMap(formatGroup)];
   return [...failedCallLines, ...nodes.flatMap(formatNodeDiagnosis)];
 }
 
@@ -172,12 +228,13 @@ function formatNodeDiagnosis({
   const exitNote = exitCount === 0 ? '' : `, which exited unexpectedly ${exitCountText}`;
   return [
     `messages that first appeared after a fault in the log of ${node}${exitNote}:`,
-    ...groups.map(formatGroup),
+    ...groups.flatMap(formatGroup),
   ];
 }
 
-function formatGroup({ text, times }: MessageGroup): string {
-  return `  ${times} × ${text}`;
+function formatGroup({ text, times, frame }: NonNullable<NodeDiagnosis['firstError']>): readonly string[] {
+  const messageLine = `  ${times} × ${text}`;
+  return frame === undefined ? [messageLine] : [messageLine, `      at ${frame}`];
 }
 
 function affectsLink({ sources, destinations }: LinkFault, from: string, to: string): boolean {
@@ -185,12 +242,13 @@ function affectsLink({ sources, destinations }: LinkFault, from: string, to: str
   return includesSource && destinations.includes(to);
 }
 
-/** Splits a log into lines with timestamps. Leaves out indented lines, and lines that contain no word. */
+/** Splits a log into lines with timestamps, and removes their colour codes. */
 function parseLogLines(log: string): readonly LogLine[] {
-  const matches = Array.from(log.matchAll(/^(\d{4}-\S+Z) (\S.*)/gm));
-  const lines = matches.map(([, timestamp = '', text = '']) => ({ text, epochMs: Date.parse(timestamp) }));
-  const containsWord = (text: string): boolean => /\p{L}{2}/u.test(text);
-  return lines.filter(({ text, epochMs }) => containsWord(text) && Number.isFinite(epochMs));
+  const lines = Array.from(log.matchAll(/^(\d{4}-\S+Z) (.*)/gm), ([, timestamp = '', text = '']) => ({
+    text: stripVTControlCharacters(text),
+    epochMs: Date.parse(timestamp),
+  }));
+  return lines.filter(({ epochMs }) => Number.isFinite(epochMs));
 }
 
 /** Counts a message in the group of its pattern. Once the map is full, messages with new patterns are ignored. */

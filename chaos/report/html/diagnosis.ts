@@ -76,15 +76,17 @@ function renderNodeRow(nodeDiagnosis: Diagnosis['nodes'][number]): Markup {
 }
 
 /** Renders each message with its count, and with a button that shows its first occurrence on the timeline. */
-function renderMessageList(messages: Diagnosis['failedCalls']): Markup {
+function renderMessageList(
+  messages: readonly NonNullable<Diagnosis['nodes'][number]['firstError']>[],
+): Markup {
   const items = messages.map(
-    ({ text, at: firstSeenAt, times: count }) =>
+    ({ text, at: firstSeenAt, times: count, frame }) =>
       html`<li>
         <button type="button" class="jump plain" data-at="${firstSeenAt}">
           ${formatElapsedTime(firstSeenAt)}
         </button>
         ${count} ×
-        <code>${text}</code>
+        <code>${text}</code>${frame === undefined ? null : html`<br /><code>at ${frame}</code>`}
       </li>`,
   );
   return html`<ul class="violations">

@@ -47,6 +47,17 @@ describe('report.html', () => {
     expect(text).not.toMatch(/Lattice|Merkle|readable/);
   });
 
+  it("shows the stack frame of a node's first error", () => {
+    const firstError = { text: 'Error: lost', at: 1, times: 1, frame: 'pay (/app/cart.js:3:9)' };
+    const nodes = [{ node: 'api', isVictim: false, deaths: 0, firstError, lines: [] }];
+    const text = renderRunReport({
+      results: { ...sampleResults(), diagnosis: { nodes, links: [], failedCalls: [] } },
+      evidence: { version: 1, proofs: [] },
+      timeline: sampleTimeline(),
+    });
+    expect(text).toContain('at pay (/app/cart.js:3:9)');
+  });
+
   it('draws a fault on a node that no client uses', () => {
     const bands = [{ from: 1, to: 2, label: 'killed', nodes: ['worker'] }];
     const timeline = { ...sampleTimeline(), bands };
