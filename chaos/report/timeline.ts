@@ -15,7 +15,7 @@ import type { Call } from '../core/history/call.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 export interface Timeline {
-  /** The time at which the timeline begins. */
+  /** The time at which the timeline begins. It leaves out most of the system's start-up. */
   readonly from: number;
   /** The time at which the timeline ends. */
   readonly to: number;
@@ -93,6 +93,9 @@ const MAX_CHANGES_PER_STRIP = 20_000;
 /** Later writes are ignored. The limit is enough for 20 writes a second over almost three hours. */
 const MAX_WRITES = 200_000;
 
+/** How much of the start-up the timeline shows. */
+const LEAD_IN_MS = 2_000;
+
 /** The properties with which a workload (the clients of a run) contributes to the timeline. */
 type TimelineWorkload = Pick<TargetWorkload, 'lanes' | 'visibility' | 'findMark'>;
 
@@ -110,6 +113,8 @@ export class TimelineBuilder {
   readonly #marks: TimelineMark[] = [];
   /** The time of the latest operation. It starts at 1 ms, so that the timeline never has a length of zero. */
   #endTime = 1;
+  /** When the system first served its clients, or null if it never did. */
+  #steadyAt: number | null = null;
 
   /**
    * Creates an empty timeline.
@@ -141,13 +146,14 @@ export class TimelineBuilder {
       if (typeof label === 'string') this.#marks.push({ at: time, label, node });
     }
 
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#steadyAt ??= time;
     if (FAULT_EVENT.is(op)) this.#recordFaultEvent(op);
     this.#trackWrites(op, completedCall);
   }
 
   build(): Timeline {
     return {
-      from: 0,
+      from: this.#computeStartTime(),
       to: this.#endTime,
       strips: this.#createStrips(),
       bands: this.#bands,
@@ -155,6 +161,13 @@ export class TimelineBuilder {
       writes: Array.from(this.#writesByKey, ([key, write]) => this.#computeWriteLatency(key, write)),
       budgetMs: this.#visibility?.budgetMs ?? null,
     };
+  }
+
+  /** Returns a time shortly before the steady state or the first fault. A run with neither is shown from its start. */
+  #computeStartTime(): number {
+    const firstFaultAt = this.#bands[0]?.from ?? Infinity;
+    const firstEventAt = Math.min(this.#steadyAt ?? Infinity, firstFaultAt);
+    return firstEventAt === Infinity ? 0 : Math.max(0, firstEventAt - LEAD_IN_MS);
   }
 
   #recordStateChange(node: string, lane: TimelineLane, change: StateChange): void {
