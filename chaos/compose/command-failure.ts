@@ -41,11 +41,12 @@ const LAST_LINES_COUNT = 3;
 /** Matches the line that begins a failure in jest, node:test, Playwright, mocha, vitest, TAP, Go and pytest. */
 const FAILURE_HEADING = /^\s*(?:[●✖] |\d+\) |FAIL .* > |not ok \d+ |--- FAIL: |_{3,} (?=\S.* _{3,}$))/;
 
-/** Matches lines that only repeat source code or the names of tests. Words in these lines say nothing about the cause. */
+/** Matches lines that only repeat source code or the names of tests. They say nothing about the cause. */
 const IRRELEVANT_LINE = anyOf([
   // Examples: `at Timeout.run (a.js:1:2)`, and `> 12 | expect(total).toBe(1)`
   /^\s+at .*(?:\d\)?|\))(?: \{)?$/,
   /^[\s>]*(?:\d+ )?\|/,
+  /^node:[\w/]+:\d+$/,
   /^\s*(?:[✓✔✕✘○]|ok \d+) /,
 ]);
 

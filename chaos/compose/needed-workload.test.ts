@@ -49,7 +49,7 @@ it.each([
     { at: LIFTING_AT, happen: () => history.add(FAULT_EVENT.createOp(lifting), LIFTING_AT) },
     { at: HEALED_AT, happen: () => watch?.onHealed?.(HEALED_AT) },
   ];
-  for (const { happen } of events.toSorted((a, b) => a.at - b.at)) await happen();
+  for (const { happen } of events.toSorted((a, b) => a.at - b.at)) await Promise.resolve(happen());
 
   await monitor?.readFinal?.(true);
   expect(unneededNodes).toEqual(isNeeded ? [] : ['volume']);

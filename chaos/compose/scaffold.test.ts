@@ -11,7 +11,7 @@ import { TargetFile } from './target.ts';
 describe('the draft for a project', () => {
   it.each([
     ['^3', 1],
-    [undefined, 0],
+    ['^2', 0],
   ])('warns of a probe that only redirects (ok: %s)', async (ok, warningCount) => {
     const project = Project.parse({ name: 'blog', services: { web: published(80) } });
     const surveyed = await surveyServices(project, async () => []);
@@ -21,7 +21,7 @@ describe('the draft for a project', () => {
     }));
 
     const lines: string[] = [];
-    draftTargetAndScenario(project, { services }, (line) => void lines.push(line));
+    draftTargetAndScenario(project, { services }, (line) => lines.push(line));
     expect(lines.filter((line) => line.startsWith('warning: GET / is only redirected'))).toHaveLength(
       warningCount,
     );

@@ -206,16 +206,16 @@ export function draftTargetAndScenario(
 }
 
 function warnIfProbeIsRedirected(
-  probe: { readonly http?: string | undefined; readonly ok?: string | undefined },
+  probe: Readonly<Partial<Record<'http' | 'ok' | 'command' | 'connect', unknown>>>,
   reportProgress: (line: string) => void,
 ): void {
   // ./observation.ts sets this pattern if the best response that it got from the port had a 3xx status.
   if (probe.ok !== '^3') return;
 
   reportProgress(
-    `warning: ${probe.http} is only redirected (3xx), perhaps to a login or an installer, so it hardly shows that ` +
-      'the project works. In the target file, use a request that gets a 2xx response, and add `setup` if the ' +
-      'project must be installed first',
+    `warning: ${String(probe.http)} is only redirected (3xx), perhaps to a login or an installer, so it ` +
+      'hardly shows that the project works. In the target file, use a request that gets a 2xx response, and add ' +
+      '`setup` if the project must be installed first',
   );
 }
 

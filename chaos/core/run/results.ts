@@ -128,7 +128,7 @@ const Diagnosis = z.strictObject({
         isVictim: z.boolean(),
         /** How often the node exited unexpectedly, including the exits that the target allows. */
         deaths: Count,
-        /** The first kind of error that the node logged only after the first fault, and its most telling stack frame. */
+        /** The first kind of error that the node logged only after the first fault, with a stack frame. */
         firstError: MessageGroup.extend({ frame: Text.optional() }).nullable(),
         /** Other messages that the node logged only after the first fault. */
         lines: MessageGroups,

@@ -16,35 +16,39 @@ const FRAME_PATTERNS = [
   / in (\/\S+\.php(?::| on line )\d+)/,
 ];
 
-const RUNTIME_FRAME = new RegExp(
-  [
-    /\bnode:|\(internal\/|<anonymous>\)|\(native\)|\(index \d+\)/,
-    /^(?:[\w.]+\/)?(?:javax?|jdk|sun|kotlinx?|scala)\./,
-    /\/lib\/python[\d.]+\/(?!site-|dist-)|<frozen /,
-    /\/go\/src\/(?:runtime|net|sync|internal|database|os|io|reflect|encoding)\/|^runtime\//,
-  ]
-    .map(({ source }) => source)
-    .join('|'),
-);
-const LIBRARY_FRAME =
-  /\/(?:node_modules|(?:site|dist)-packages|vendor|pkg\/mod)\/|^(?:org\.(?:springframework|apache|hibernate|postgresql|eclipse)|com\.(?:mysql|zaxxer|google|fasterxml)|io\.(?:netty|lettuce|grpc)|jakarta|reactor|redis\.clients)\./;
+/** The frames in the runtimes of Node.js, Java, Python and Go. */
+const RUNTIME_FRAMES = [
+  /\bnode:|\(internal\/|<anonymous>\)|\(native\)|\(index \d+\)/,
+  /^(?:[\w.]+\/)?(?:javax?|jdk|sun|kotlinx?|scala)\./,
+  /\/lib\/python[\d.]+\/(?!site-|dist-)|<frozen /,
+  /\/go\/src\/(?:runtime|net|sync|internal|database|os|io|reflect|encoding)\/|^runtime\//,
+];
+/** A library is recognised by its directory. Java's frames have none, so its most common libraries are listed. */
+const LIBRARY_FRAMES = [
+  /\/(?:node_modules|(?:site|dist)-packages|vendor|pkg\/mod)\//,
+  /^org\.(?:springframework|apache|hibernate|postgresql|eclipse)\./,
+  /^(?:com\.(?:mysql|zaxxer|google|fasterxml)|io\.(?:netty|lettuce|grpc)|jakarta|reactor|redis\.clients)\./,
+];
 
 const PYTHON_HEADING = /^Traceback \(most recent call last\)/;
-/** Matches the lines of a trace that are not indented. The last alternative is the name of a function in Go. */
-const UNINDENTED_TRACE_LINE =
-  /^(?:Caused by: |Emitted '|(?:PHP +)?(?:Stack trace:|#\d+ )|goroutine \d+ |created by |\[signal |[\w/-]+(?:\.[\w./*()[\]-]+)?\(.*\)$)/;
+const UNINDENTED_TRACE_LINES = [
+  PYTHON_HEADING,
+  /^(?:Caused by: |Emitted '|(?:PHP +)?(?:Stack trace:|#\d+ )|goroutine \d+ |created by |\[signal )/,
+  // Go: `main.(*Cart).pay(0x0)`
+  /^[\w/-]+(?:\.[\w./*()[\]-]+)?\(.*\)$/,
+];
 
 /** Checks whether a line continues an earlier message, as a part of a stack trace or of a printed object. */
 export function isContinuationLine(line: string): boolean {
   const isIndentedOrWordless = /^\s/.test(line) || !/\p{L}{2}/u.test(line);
-  return isIndentedOrWordless || PYTHON_HEADING.test(line) || UNINDENTED_TRACE_LINE.test(line);
+  return isIndentedOrWordless || matchesAny(line, UNINDENTED_TRACE_LINES);
 }
 
 /** Returns the most telling frame of the error in `lines[errorIndex]`, or undefined if that error has no trace. */
 export function findStackFrame(lines: readonly string[], errorIndex: number): string | undefined {
   const frames = listTraceLines(lines, errorIndex).flatMap(parseFrame);
-  const framesOutsideRuntime = frames.filter((frame) => !RUNTIME_FRAME.test(frame));
-  const ownFrame = framesOutsideRuntime.find((frame) => !LIBRARY_FRAME.test(frame));
+  const framesOutsideRuntime = frames.filter((frame) => !matchesAny(frame, RUNTIME_FRAMES));
+  const ownFrame = framesOutsideRuntime.find((frame) => !matchesAny(frame, LIBRARY_FRAMES));
   return ownFrame ?? framesOutsideRuntime[0] ?? frames[0];
 }
 
@@ -66,4 +70,8 @@ function listTraceLines(lines: readonly string[], errorIndex: number): readonly 
 function parseFrame(line: string): string | readonly [] {
   const matches = FRAME_PATTERNS.map((pattern) => pattern.exec(line)?.[1]);
   return matches.find((frame) => frame !== undefined) ?? [];
+}
+
+function matchesAny(text: string, patterns: readonly RegExp[]): boolean {
+  return patterns.some((pattern) => pattern.test(text));
 }

@@ -10,11 +10,14 @@ const MINUTE_MS = 60_000;
 const VIRTUAL_TIME: Time = {
   now: () => Date.now(),
   getEpochMs: () => Date.now(),
-  wait: (ms) => new Promise((resolve) => void setTimeout(resolve, ms)),
+  wait: (ms) =>
+    new Promise((resolve) => {
+      setTimeout(resolve, ms);
+    }),
 };
 
-beforeEach(() => void jest.useFakeTimers());
-afterEach(() => void jest.useRealTimers());
+beforeEach(() => jest.useFakeTimers());
+afterEach(() => jest.useRealTimers());
 
 it('waits for a first call that outlasts the success limit, and reports progress', async () => {
   const { clients, progressLines } = createClients({ durationMs: 70_000, works: true });
@@ -61,7 +64,7 @@ function createClients(
   const context = {
     ...createStandaloneContext({ runId: 'run' } as never, history),
     time: VIRTUAL_TIME,
-    reportProgress: (line: string) => void progressLines.push(line),
+    reportProgress: (line: string) => progressLines.push(line),
   };
 
   const clients = new CustomClients(context, [], {
@@ -80,13 +83,11 @@ function createClients(
 
 /** Advances the clock until the task has ended. Returns `done`, or the message of the task's error. */
 async function settle(task: Promise<void>): Promise<string> {
-  let result: string | undefined;
-  void task.then(
-    () => (result = 'done'),
-    (error: Error) => (result = error.message),
+  const results: string[] = [];
+  task.then(
+    () => results.push('done'),
+    (error: Error) => results.push(error.message),
   );
-  for (;;) {
-    await jest.advanceTimersByTimeAsync(1_000);
-    if (result !== undefined) return result;
-  }
+  while (results.length === 0) await jest.advanceTimersByTimeAsync(1_000);
+  return results.join();
 }

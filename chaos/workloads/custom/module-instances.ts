@@ -1,7 +1,7 @@
 /**
- * Imports a user's module once for each started project (cluster), so that the projects share none of its variables. The
- * files that the module imports by a relative path are loaded anew too. Installed packages stay shared, because they
- * are slow to load and may contain native code.
+ * Imports a user's module once for each started project (cluster), so that the projects share none of its variables.
+ * The files that the module imports by a relative path are loaded anew too. Installed packages stay shared, because
+ * they are slow to load and may contain native code.
  *
  * Node.js has two caches of modules. ES modules are cached by their URL, so a query in the URL yields a new instance.
  * CommonJS modules are cached by their path, so their entries are removed from that cache.

@@ -1,4 +1,4 @@
-/** The instances of a user's module. Jest has its own module loader, so the tests load the modules in a child process. */
+/** The instances of a user's module. Jest has its own module loader, so these tests use a child process. */
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';

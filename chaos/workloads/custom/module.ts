@@ -2,7 +2,7 @@
  * Loads the module that a target file names in its field `module`. Such a module exports a user's workloads, checks and
  * faults (see ./types.ts), or an adapter for the lab's built-in clients. Its functions run in the lab's own process.
  *
- * Each started project (cluster) gets its own instance of the module. A variable of the module, such as a cached session
+ * Each started project (cluster) gets its own instance of the module. A variable of the module, such as a cached
  * token, would otherwise carry over to a project in which it is not valid.
  */
 import type { Cluster } from '../../core/cluster.ts';
