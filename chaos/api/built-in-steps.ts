@@ -34,6 +34,7 @@ export type BuiltInStep =
   | LossStep
   | LatencyStep
   | LinkStep
+  | HalfOpenStep
   | DnsStep
   | KillStep
   | StopStep
@@ -46,6 +47,7 @@ export type BuiltInStep =
   | DiskFullStep
   | PowerLossStep
   | SyscallStep
+  | StartUpStep
   | CorruptStep
   | BackupStep
   | RestoreStep
@@ -202,9 +204,9 @@ interface LinkStep {
    */
   readonly 'slow-close'?: Duration;
   /**
-   * The request, the response or the second half of the response is lost, and the connection is closed.
+   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it.
    */
-  readonly lose?: 'request' | 'response' | 'half-response';
+  readonly lose?: 'request' | 'response' | 'half-response' | 'connection';
   /**
    * The request or its response is delayed by this duration.
    */
@@ -249,6 +251,21 @@ interface LinkStep {
    * The fault affects this many of the matching requests. The default is 1.
    */
   readonly first?: number | 'all';
+}
+
+interface HalfOpenStep {
+  readonly 'half-open': NodeSelector;
+  /**
+   * Only connections that these services or nodes have opened are affected. The default is all other nodes.
+   */
+  readonly from?: string | readonly string[];
+  /**
+   * the names of the ports that the fault affects; default: all ports
+   *
+   * @minItems 1
+   * @maxItems 32
+   */
+  readonly ports?: readonly string[];
 }
 
 interface DnsStep {
@@ -337,6 +354,66 @@ interface SyscallStep {
    * @default "kill"
    */
   readonly how?: 'kill' | 'EIO' | 'ENOSPC';
+}
+
+interface StartUpStep {
+  readonly 'start-up': NodeSelector;
+  /**
+   * The first matching request to this service gets the effect `lose` or `status`.
+   */
+  readonly to?: string;
+  /**
+   * This service is down while the selected service starts.
+   */
+  readonly late?: string;
+  /**
+   * the names of the ports that the fault affects; default: all ports
+   *
+   * @minItems 1
+   * @maxItems 32
+   */
+  readonly ports?: readonly string[];
+  /**
+   * Only requests whose first 8 KiB match this regular expression are affected.
+   */
+  readonly match?: string;
+  /**
+   * Only HTTP requests with this method and path are affected. A `*` matches any text.
+   */
+  readonly http?: string;
+  /**
+   * Only requests of this size in bytes are affected. This filter also works on TLS connections.
+   */
+  readonly bytes?: number;
+  /**
+   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it.
+   */
+  readonly lose?: 'request' | 'response' | 'half-response' | 'connection';
+  /**
+   * The proxy responds to an unencrypted HTTP request with this status code.
+   */
+  readonly status?: number;
+  /**
+   * The starting service is killed during this system call on `file`.
+   */
+  readonly call?:
+    | 'write'
+    | 'writev'
+    | 'pwrite64'
+    | 'pwritev'
+    | 'fsync'
+    | 'fdatasync'
+    | 'rename'
+    | 'renameat'
+    | 'renameat2';
+  /**
+   * The fault affects calls on the file with this path inside the node. A `*` matches any part of a name.
+   */
+  readonly file?: string;
+  /**
+   * The service `late` is down for this long. The default is 15s.
+   */
+  readonly by?: Duration;
 }
 
 interface CorruptStep {

@@ -52,7 +52,9 @@ export class LabRun {
     extensions: Extensions,
   ) {
     const testFunctions = { ...extensions, predicates: this.predicates };
-    this.invoke = createLocalInvoker(testFunctions, (name) => this.createNodeHandle(name));
+    this.invoke = createLocalInvoker(testFunctions, (name, clusterId) =>
+      this.createNodeHandle(name, clusterId),
+    );
     this.reportProgress = reportProgress;
     this.#labProcess = labProcess;
     this.#isProjectShared = isProjectShared;
@@ -72,12 +74,14 @@ export class LabRun {
     return this.#labProcess.call(command, ...args);
   };
 
-  createNodeHandle(name: string): NodeHandle {
+  /** @param clusterId Selects one of the clusters of a sweep. The default is the cluster of the current run. */
+  createNodeHandle(name: string, clusterId?: string): NodeHandle {
+    const node = { name, clusterId };
     return {
       name,
-      endpoint: (role) => this.call('endpoint', name, role ?? null),
-      exec: (command) => this.call('exec', name, command),
-      logs: () => this.call('logs', name),
+      endpoint: (role) => this.call('endpoint', node, role ?? null),
+      exec: (command) => this.call('exec', node, command),
+      logs: () => this.call('logs', node),
     };
   }
 

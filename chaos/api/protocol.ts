@@ -54,6 +54,12 @@ export interface LabRequest {
   readonly isShared?: boolean;
 }
 
+/** Identifies a node. A sweep runs several clusters at once, so its nodes also need the id of their cluster. */
+export interface NodeReference {
+  readonly name: string;
+  readonly clusterId?: string | undefined;
+}
+
 /** The commands that a test can send to the lab's process. The methods of `Lab` in lab.ts describe their effects. */
 export interface Commands {
   /** Starts a run, and returns the names of the nodes and the random seed. */
@@ -72,12 +78,15 @@ export interface Commands {
     expectation: { readonly waitFor: StatusFields; readonly limitMs: number } | null,
   ): Promise<Readonly<Record<string, unknown>> | null>;
   /** Returns the address of a node's port. `role` is the port's name in the target, or null for the default port. */
-  endpoint(nodeName: string, role: string | null): Promise<{ readonly host: string; readonly port: number }>;
+  endpoint(
+    node: NodeReference,
+    role: string | null,
+  ): Promise<{ readonly host: string; readonly port: number }>;
   exec(
-    nodeName: string,
+    node: NodeReference,
     command: readonly string[],
   ): Promise<{ readonly exitCode: number; readonly output: string }>;
-  logs(nodeName: string): Promise<string>;
+  logs(node: NodeReference): Promise<string>;
   finish(): Promise<LabResult>;
   /** Ends the run without a verdict. Another `start` may follow. */
   end(): Promise<void>;

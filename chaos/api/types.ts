@@ -153,10 +153,19 @@ export interface TargetFields {
  * can inject into the recorded messages, system calls and services. A fault that violates a claim is a finding.
  */
 export interface SweepOptions {
-  /** No new trial starts after this time. By default, all trials run. */
+  /**
+   * The time after which the sweep has ended, including its confirmations and its clean-up. By default, all trials run.
+   */
   readonly duration?: Duration | undefined;
-  /** The kinds of places at which faults are injected. The default is all three kinds. */
-  readonly only?: readonly ('message' | 'syscall' | 'service')[] | undefined;
+  /** The kinds of places at which faults are injected. The default is all kinds. */
+  readonly only?: readonly ('message' | 'syscall' | 'service' | 'link' | 'start-up')[] | undefined;
+  /**
+   * How many copies of the project run trials at once. The default depends on the machine and on the load that the
+   * project causes. It is 1 for a `command`, which must use `LAB_URL` or `LAB_PORT_…` to run on several copies.
+   */
+  readonly jobs?: number | undefined;
+  /** The names of fault points that the sweep need not reach. Any other unreached point makes it inconclusive. */
+  readonly acceptUnreached?: readonly string[] | undefined;
   /** How often the fault of a finding is repeated, to see whether it reproduces. The default is 5. */
   readonly repeats?: number | undefined;
   /** Whether the sweep stops at the first finding. */
@@ -169,13 +178,15 @@ export interface SweepOptions {
 
 export interface SweepResult {
   /**
-   * A sweep passes if it has no finding, every trial has run, and at least half of the trials have reached the place at
-   * which their fault was to be injected.
+   * A sweep passes if it has neither a finding nor an unconfirmed suspicion, and if every fault that applies to the
+   * project was injected and followed by all checks.
    */
   readonly verdict: LabResult['verdict'];
   readonly findings: readonly {
     /** The name of the violated claim. */
     readonly checker: string;
+    /** One sentence that says what went wrong, and under which fault. */
+    readonly headline: string;
     /** A description of the fault for a human reader. */
     readonly fault: string;
     /**

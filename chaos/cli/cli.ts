@@ -13,6 +13,7 @@ import { UsageError } from '../core/util/usage-error.ts';
 import { createWholeNumberOption } from '../core/util/whole-number.ts';
 import type { Command, CommonRunOptions, SweepCommand } from './command-options.ts';
 import { FaultGenerator } from '../core/search/generator.ts';
+import { POINT_KINDS } from '../core/search/variants.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import type { GateFlags } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
@@ -117,7 +118,17 @@ const OPTIONS = {
   only: new Option(
     '--only <points...>',
     'inject faults only at these kinds of points (default: all)',
-  ).choices(['message', 'syscall', 'service']),
+  ).choices(POINT_KINDS),
+  jobs: createWholeNumberOption(
+    '--jobs <n>',
+    'how many copies of the project run at once (default: as many as this machine can carry; 1 for a command)',
+    1,
+    16,
+  ),
+  acceptUnreached: new Option(
+    '--accept-unreached <points...>',
+    'let the sweep pass although it could not reach the fault points with these names',
+  ),
   resume: new Option(
     '--resume <directory>',
     'continue the sweep whose results are in this directory, such as chaos-results/latest',
@@ -182,6 +193,8 @@ interface OptionValues {
   readonly startLimit?: number;
   readonly faults?: string[];
   readonly only?: SweepCommand['only'];
+  readonly jobs?: number;
+  readonly acceptUnreached?: string[];
   readonly var?: string[];
   readonly allowSkip?: string[];
   readonly shard?: GateFlags['shard'];
@@ -275,6 +288,8 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       'expectedError',
       'junit',
       'only',
+      'acceptUnreached',
+      'jobs',
       'duration',
       'shard',
       'resume',
@@ -539,6 +554,8 @@ function createSweepCommand(values: OptionValues, composeFiles: readonly string[
     // A sweep never uses the default target.
     target: values.target,
     only: values.only,
+    jobs: values.jobs,
+    acceptUnreached: values.acceptUnreached,
     duration: values.duration,
     shard: values.shard,
     resume: values.resume,

@@ -45,7 +45,8 @@ import { readCheckedTarget } from '../compose/checked-target.ts';
 import { readTarget, createComposeTarget as createTargetFromDescription } from '../compose/compose-target.ts';
 import { readTargetDescription } from '../compose/target.ts';
 import { scaffold } from '../compose/scaffold.ts';
-import { SWEEP_STABLE_MS, runSweep } from '../sweep/command.ts';
+import { runSweep } from '../sweep/command.ts';
+import { SWEEP_STABLE_TIMES } from '../sweep/limits.ts';
 import { isTargetModule } from '../core/target-module.ts';
 import { readText } from '../core/util/files.ts';
 
@@ -311,13 +312,15 @@ async function performSweep(command: SweepCommand, signal: AbortSignal): Promise
     throw new UsageError('sweep needs a target file, not a module; pass a YAML file to --target');
 
   const targetDescription = await readTargetDescription(targetFile);
-  const target = createTargetFromDescription(targetDescription, SWEEP_STABLE_MS);
+  const target = createTargetFromDescription(targetDescription, SWEEP_STABLE_TIMES);
 
   const { variables } = command;
   const hasVariables = Object.keys(variables).length > 0;
   const { lines: reportLines, ...sweepResult } = await runSweep(target, {
     ...options,
+    targetFile,
     resume: resolveResumeDirectory(command.resume),
+    resumeArguments: listResumeArguments(command, targetFile),
     // These are the settings that every scenario of the sweep gets.
     commonFields: hasVariables ? { variables } : {},
   });
@@ -326,6 +329,24 @@ async function performSweep(command: SweepCommand, signal: AbortSignal): Promise
   print(['', ...reportLines, verdictLine].join('\n'));
   addToJson(sweepResult);
   return EXIT_CODES[sweepResult.verdict];
+}
+
+/** Lists the arguments that select the same target and the same trials again. */
+function listResumeArguments(command: SweepCommand, targetFile: string): readonly string[] {
+  const { only = [], shard, nodes, jobs, acceptUnreached = [], variables, outputDirectory } = command;
+  const valuesByOption = {
+    '--target': [targetFile],
+    '--out': [outputDirectory],
+    '--only': only,
+    '--shard': shard === undefined ? [] : [`${shard.index}/${shard.count}`],
+    '--nodes': nodes === null ? [] : [String(nodes)],
+    '--jobs': jobs === undefined ? [] : [String(jobs)],
+    '--accept-unreached': acceptUnreached,
+    // A variable may be a secret, so the user has to fill in its value.
+    '--var': Object.keys(variables).map((name) => `${name}=VALUE`),
+  };
+  const givenOptions = Object.entries(valuesByOption).filter(([, values]) => values.length > 0);
+  return ['sweep', ...givenOptions.flatMap(([option, values]) => [option, ...values])];
 }
 
 /** Resolves a symbolic link such as chaos-results/latest. A path that does not exist is returned unchanged. */

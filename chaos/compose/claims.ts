@@ -13,7 +13,7 @@ import { createFinding, createUnknownFinding } from '../core/checker.ts';
 import type { Checker } from '../core/checker.ts';
 import { defineEvent, ShortText } from '../core/history/op.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
-import { Budget, Name } from '../core/util/files.ts';
+import { Budget, Name, Percentage } from '../core/util/files.ts';
 import type { TargetWorkload } from '../core/workload.ts';
 import { ADAPTER_LANES, DATA_CHECKERS } from '../workloads/adapter/index.ts';
 import { createWorkloadsForClaims } from '../workloads/custom/index.ts';
@@ -29,6 +29,9 @@ export const RECOVERY_CHECKS: TargetWorkload = {
     ),
     recovery: Budget.describe(
       'the longest allowed time from the end of a fault until all nodes are ready and serve requests',
+    ),
+    'background-errors': Percentage.optional().describe(
+      'the share of calls that fail even without faults, like 2%; default: the share before the first fault',
     ),
   },
   createCheckers: (claims) => {

@@ -25,12 +25,13 @@ import {
 import type { MissingCapabilities } from './missing-capabilities.ts';
 import { moveVolumesToDisks, addDataVolumes } from './disks.ts';
 import { getLogTail } from '../core/cluster.ts';
-import type { Capability, CloseReport, Death, Preparation } from '../core/cluster.ts';
+import type { Capability, CloseReport, Death, PendingStart, Preparation } from '../core/cluster.ts';
 import { FaultError } from '../core/fault.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { waitForAll } from '../core/util/promises.ts';
 import { NotSteadyError } from '../core/run-context.ts';
 import { poll, pollUntilNoProblem } from '../core/util/poll.ts';
+import { HeldStart, listHeldServices } from './held-start.ts';
 import { MountCopier } from './mount-copier.ts';
 import { replaceHostMountsWithCopies } from './mounts.ts';
 import { computeNetworkLayout, findNetworkFaultProblem } from './networks.ts';
@@ -40,6 +41,7 @@ import type { Probe } from './probe.ts';
 import { createProjectCopy, readProject } from './project.ts';
 import type { Project } from './project.ts';
 import { requireIsolatableProject } from './refusals.ts';
+import { restoreVolumes } from './snapshot.ts';
 import {
   listServiceDependencies,
   createComposeEnvironment,
@@ -113,12 +115,17 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   #isOpen = false;
   /** The settings from the compose files. Undefined before the start, and if the cluster uses existing containers. */
   #composeProject: Project | undefined;
+  /** Null unless the run injects a fault during the first start, and the project has not worked since that fault. */
+  #heldStart: HeldStart | null = null;
   #cachedInspections: Promise<readonly ContainerInspection[]> | undefined;
 
   constructor(engine: ContainerRuntimeClient, target: TargetDescription, options: TargetClusterOptions) {
     super(engine, options.runId);
     this.target = target;
-    this.variables = { ...options.variables, secret: randomBytes(SECRET_BYTES).toString('hex') };
+    const { snapshot } = options.preparation;
+    const secret = snapshot?.secret ?? randomBytes(SECRET_BYTES).toString('hex');
+    this.variables = { ...options.variables, secret };
+    if (snapshot !== undefined) this.setupResult = { value: snapshot.setupValue };
     this.#options = options;
   }
 
@@ -142,6 +149,22 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       const toNodes = listNodeNames(toService, target);
       return fromNodes.flatMap((fromNode) => toNodes.map((toNode) => [fromNode, toNode] as const));
     });
+  }
+
+  get pendingStart(): PendingStart | undefined {
+    return this.#heldStart?.isPending === true ? this.#heldStart : undefined;
+  }
+
+  /** Whether a second copy of the project can run beside this one. A fixed subnet can exist only once. */
+  get allowsOtherCopies(): boolean {
+    const networks = Object.values(this.#composeProject?.networks ?? {});
+    const addressRanges = networks.flatMap(({ ipam }) => ipam?.config ?? []);
+    return addressRanges.every(({ subnet }) => subnet === undefined);
+  }
+
+  /** Notes that the project serves its clients. From now on, a fault of the start no longer excuses an exit. */
+  markStarted(): void {
+    this.#heldStart = null;
   }
 
   override explainMissingCapability(
@@ -184,6 +207,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       const tcpRoles = Object.keys(node.ports).filter((role) => isTcp(node.ports[role] ?? 0));
       for (const role of tcpRoles) await this.#openStableEndpoint(node, role);
     }
+    await this.#heldStart?.waitForStartedNodes();
     this.#isOpen = true;
   }
 
@@ -210,6 +234,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
    * @throws NotSteadyError if a node has exited.
    */
   async requireNodesRunning(): Promise<void> {
+    if (this.#heldStart?.restartsExitedNodes === true) return;
+
     const stoppedNodes = this.nodes.filter(({ state }) => state === 'stopped');
     for (const node of stoppedNodes) {
       const inspection = await node.inspect();
@@ -257,6 +283,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       throw new NotSteadyError(
         `${failureSummary} after ${budgetMs / 1000} s: ${problem}. No fault had been injected yet. If the ` +
           'project needs more time to start, raise `start-limit` in the target file',
+        `${failureSummary}: ${problem}`,
       );
     }
   }
@@ -348,6 +375,9 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   protected override createNetworkHooks(): NetworkHooks {
     return {
       findUnsupportedReason: (spec) => {
+        if (spec.kind === 'half-open' && this.target.containers !== undefined)
+          return 'the fault is permanent, so it needs containers that the lab has started itself';
+
         const networks = computeNetworkLayout({ ...this.target, project: this.#composeProject });
         return findNetworkFaultProblem(spec, networks);
       },
@@ -378,7 +408,9 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const isJob = death.exitCode === 0 && !this.hasFaults;
     if (!this.#isOpen || isJob) return;
 
-    const report: Death = service['may-restart'] ? { ...death, isExcused: true } : death;
+    const isCausedByStartFault = this.#heldStart?.handleExit(death.node) === true;
+    const isExcused = isCausedByStartFault || service['may-restart'] === true;
+    const report: Death = isExcused ? { ...death, isExcused: true } : death;
     this.#options.onNodeDeath?.(report);
   }
 
@@ -409,6 +441,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   #chooseProxyPort(node: TargetNode, role: string): number {
     const firstNodeOfService = this.nodes.find(({ serviceName }) => serviceName === node.serviceName);
     if (this.target.command === undefined || node !== firstNodeOfService) return ANY_FREE_PORT;
+    if (this.#options.preparation.isOneOfSeveralCopies === true) return ANY_FREE_PORT;
 
     const portMappings = this.#composeProject?.services[node.serviceName]?.ports;
     const mapping = portMappings?.find(({ target }) => target === node.ports[role]);
@@ -441,22 +474,27 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       await this.rules.enforce(proxyRules, mayAffectNoNode);
     }
 
+    const heldServices = listHeldServices(project, this.#listServicesWithFault('start-up'));
+    if (heldServices.length > 0) this.#heldStart = new HeldStart(this, project, signal);
+
     // A proxy must be in place before another service connects through it, so the proxied services start first. A
     // service that depends on other services cannot go first.
-    const hasNoDependencies = (name: string): boolean => project.services[name]?.depends_on === undefined;
-    const firstServices =
-      proxiedServices.length === 0 ? undefined : proxiedServices.filter(hasNoDependencies);
+    const canStartFirst = (name: string): boolean =>
+      project.services[name]?.depends_on === undefined && !heldServices.includes(name);
+    const firstServices = proxiedServices.length === 0 ? undefined : proxiedServices.filter(canStartFirst);
 
     reportProgress('building and starting the project');
     await this.runComposeUp({
       files: [],
       override: needsDisks ? await moveVolumesToDisks(projectCopy, this.target, this.disks) : projectCopy,
       env,
-      shouldBuildImages: true,
+      shouldBuildImages: preparation.areImagesBuilt !== true,
       firstServices,
+      heldServices,
       onBeforeStart: async () => {
         if (needsDisks) await waitForAll(this.nodes.map((node) => this.#assignDisk(node)));
         await this.#installFakeClocks();
+        if (preparation.snapshot !== undefined) await restoreVolumes(this, preparation.snapshot);
       },
       signal,
     }).catch(async (error: unknown) => {
@@ -504,6 +542,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       if (hasAllProxies) return true;
       if (findFaultsNeeding('delay', BUILT_IN_FAULTS, faults).length > 0) return true;
       if (this.#listServicesWithFault('link').includes(name)) return true;
+      if (faults.some((spec) => spec.kind === 'start-up' && spec['to'] !== undefined)) return true;
 
       // If the faults are not known yet, every service that other services may connect to gets a proxy.
       const mayBeDependency = dialledServices.includes(name) || !isClientFacing(service, target);

@@ -90,7 +90,7 @@ async function runSuite(failureScript: string, fields: object, phase: 'starting'
   const cluster = Object.assign(fakeCluster(target), { runId: 'run' });
   Object.assign(cluster.nodes[0] ?? {}, { endpoint: () => ({ host: 'localhost', port: 1 }) });
 
-  const schema = createComposeTargetSchema(target, 1);
+  const schema = createComposeTargetSchema(target, { roundMs: 1 });
   const claims = collectDefaultClaims(schema).claims as Record<string, true>;
   const checkers = schema.workloads.flatMap((workload) => workload.createCheckers(claims));
   const checkerSet = new CheckerSet(checkers, ['db']);

@@ -19,6 +19,7 @@ import { createComposeTargetSchema } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
 import { toPortablePath } from '../core/util/files.ts';
 import type { Project } from './project.ts';
+import type { StableTimes } from './recovery-workload.ts';
 import { createRandomScenario, readGate, readScenario } from './scenarios.ts';
 import { readTargetDescription, scaleTarget } from './target.ts';
 import type { TargetDescription } from './target.ts';
@@ -42,16 +43,15 @@ export async function readTarget(file: string): Promise<Target> {
 /**
  * Creates a target from a parsed target file, and reads the scenarios of its gate (the scenarios that must pass).
  *
- * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
  * @throws BadFileError if a scenario is invalid.
  */
-export function createComposeTarget(description: TargetDescription, stableMs?: number): Target {
-  const schema = createComposeTargetSchema(description, stableMs);
+export function createComposeTarget(description: TargetDescription, stableTimes?: StableTimes): Target {
+  const schema = createComposeTargetSchema(description, stableTimes);
   const gate = readGate(description);
   const gateScenarios = gate.map(({ scenario }) => scenario);
   const scenarios = [...gateScenarios, createRandomScenario(description)];
-  // A claim is a guarantee that the lab checks during a run.
-  const claimNames = Object.keys(collectClaimSchemas(schema));
+  // A claim is a guarantee that the lab checks during a run. `background-errors` only adjusts the claim `recovery`.
+  const claimNames = Object.keys(collectClaimSchemas(schema)).filter((name) => name !== 'background-errors');
 
   return {
     ...schema,

@@ -13,7 +13,7 @@ import { LAB_EVENTS } from '../core/history/events.ts';
 import { LONGEST_GAP_MEASUREMENT, formatRecoveryMeasurementName } from '../core/history/measurement-names.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
 import type { RunClaims } from '../core/history/properties.ts';
-import { LimitExceededError } from '../core/run-context.ts';
+import { LimitExceededError, NotSteadyError } from '../core/run-context.ts';
 import type { RunContext } from '../core/run-context.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';
@@ -39,6 +39,8 @@ const COOL_DOWN_FRACTION = 0.4;
  * limit, the lab skips them after a `link` fault, which only disturbs the traffic between nodes.
  */
 const MIN_STABLE_MS_FOR_READINESS_CHECKS = 1_000;
+/** If requests fail before the first fault, the lab observes them for up to this long to learn how often they do. */
+const BASELINE_POLLING = { everyMs: 200, budgetMs: 10_000 };
 const MAX_POLL_INTERVAL_MS = 200;
 const MIN_POLLS_PER_STABLE_TIME = 4;
 const MAX_PROBLEM_CHARS = 500;
@@ -51,15 +53,19 @@ interface OutageState {
   longestMs: number;
 }
 
-/**
- * Creates the workload.
- *
- * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
- */
-export function createRecoveryWorkload(stableMs = DEFAULT_STABLE_MS): TargetWorkload {
+/** How long the nodes must keep serving after a fault to count as recovered. */
+export interface StableTimes {
+  /** The time after each round of faults. Default: 5 s. */
+  readonly roundMs?: number;
+  /** The time after the last round, which reveals damage that a short `roundMs` has let pass. Default: `roundMs`. */
+  readonly finalMs?: number;
+}
+
+export function createRecoveryWorkload(stableTimes: StableTimes = {}): TargetWorkload {
+  const { roundMs = DEFAULT_STABLE_MS, finalMs = roundMs } = stableTimes;
   return {
     ...RECOVERY_CHECKS,
-    open: (context, { claims }) => new RecoveryMonitor(context, claims, stableMs),
+    open: (context, { claims }) => new RecoveryMonitor(context, claims, { roundMs, finalMs }),
   };
 }
 
@@ -74,22 +80,27 @@ class RecoveryMonitor implements WorkloadClients {
   readonly #cluster: TargetCluster;
   readonly #claims: RunClaims;
   readonly #stableMs: number;
-  readonly #servingTracker = new ServingTracker();
+  readonly #finalStableMs: number;
+  readonly #servingTracker: ServingTracker;
+  #hasBaseline = false;
   /** Null until the project has reached its steady state. */
   #outage: OutageState | null = null;
   /** The fault that was healed last. The initial values stand for "no fault yet". */
-  #lastFault = { id: 0, healedAt: -Infinity };
+  #lastFault = { id: 0, healedAt: -Infinity, isReal: false };
   /** When the project last recovered, or null before the first recovery. */
   #recoveredAt: number | null = null;
   #isStopped = false;
   /** Whether a node may have stopped being ready since all nodes last passed their readiness checks. */
   #needsReadinessCheck = true;
 
-  constructor(context: RunContext, claims: RunClaims, stableMs: number) {
+  constructor(context: RunContext, claims: RunClaims, stableTimes: Required<StableTimes>) {
     this.#context = context;
     this.#cluster = context.cluster as TargetCluster;
     this.#claims = claims;
-    this.#stableMs = stableMs;
+    this.#stableMs = stableTimes.roundMs;
+    this.#finalStableMs = stableTimes.finalMs;
+    // Despite its name, `findBudgetMs` also returns a share.
+    this.#servingTracker = new ServingTracker(findBudgetMs(claims, 'background-errors'));
 
     const callTracker = new CallTracker();
     context.history.addListener((op) => {
@@ -99,6 +110,7 @@ class RecoveryMonitor implements WorkloadClients {
       // The lab records the mark `steady` when all workloads have started, before the first fault.
       if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
         this.#outage = { lastSuccessAt: op.time, longestStartedAt: op.time, longestMs: 0 };
+        this.#cluster.markStarted();
       }
     });
   }
@@ -118,8 +130,7 @@ class RecoveryMonitor implements WorkloadClients {
     // Until `hasFaults` is set, a node that exits with code 0 counts as a finished job and not as a crash.
     if (!this.#cluster.hasFaults) await this.#cluster.requireNodesRunning();
     this.#cluster.hasFaults = true;
-    // Only the first call records the baseline, which is how the nodes served before any fault.
-    this.#servingTracker.recordBaseline();
+    if (!this.#hasBaseline) await this.#recordBaseline();
 
     // A project that has recovered may break again without a new fault.
     if (this.#recoveredAt !== null) await this.#waitForRecovery(this.#recoveredAt);
@@ -130,7 +141,7 @@ class RecoveryMonitor implements WorkloadClients {
     if (spec.kind !== 'link') this.#needsReadinessCheck = true;
     return {
       onHealed: (healedAt) => {
-        this.#lastFault = { id, healedAt };
+        this.#lastFault = { id, healedAt, isReal: true };
       },
     };
   }
@@ -145,6 +156,9 @@ class RecoveryMonitor implements WorkloadClients {
   /** Lets the clients run a little longer, and then checks once more that the project is still healthy. */
   async coolDown(): Promise<void> {
     await this.#context.time.wait(COOL_DOWN_FRACTION * this.#stableMs, this.#context.signal);
+    const hasHadFault = this.#lastFault.isReal;
+    if (hasHadFault) await this.#waitForRecovery(this.#recoveredAt, this.#finalStableMs);
+
     // No round follows. `prepareRound` is called only for its check of the project's health.
     this.#needsReadinessCheck = true;
     await this.prepareRound();
@@ -168,13 +182,35 @@ class RecoveryMonitor implements WorkloadClients {
   }
 
   /**
+   * Records how the nodes serve before the first fault, which is the standard for all recoveries.
+   *
+   * @throws NotSteadyError if most requests fail. Any state would then count as a recovery.
+   */
+  async #recordBaseline(): Promise<void> {
+    const tracker = this.#servingTracker;
+    const checkCertainty = async (): Promise<true | null> => (tracker.isBaselineUncertain ? null : true);
+    await poll(checkCertainty, { ...BASELINE_POLLING, signal: this.#context.signal });
+
+    const problem = tracker.findBaselineProblem();
+    if (problem !== null) {
+      throw new NotSteadyError(
+        `the project does not serve its clients even without a fault: ${problem.slice(0, MAX_PROBLEM_CHARS)}. ` +
+          'Check that the project is set up, and that this machine is not overloaded',
+        problem,
+      );
+    }
+    tracker.recordBaseline();
+    this.#hasBaseline = true;
+  }
+
+  /**
    * Waits until all nodes are ready and have been serving as before for the stable time.
    *
    * @param knownReadyAt The time since which all nodes are known to be ready, or null if that is not known.
    * @returns The time since which the nodes have been serving as before.
    * @throws LimitExceededError if the project does not recover in time.
    */
-  async #waitForRecovery(knownReadyAt: number | null): Promise<number> {
+  async #waitForRecovery(knownReadyAt: number | null, stableMs = this.#stableMs): Promise<number> {
     const limitMs = await this.#readRecoveryLimitMs();
     let readyAt = knownReadyAt;
     let recoveredAt = 0;
@@ -189,7 +225,7 @@ class RecoveryMonitor implements WorkloadClients {
       }
 
       readyAt ??= this.#context.history.now();
-      const status = this.#servingTracker.computeStatus(readyAt, this.#stableMs);
+      const status = this.#servingTracker.computeStatus(readyAt, stableMs);
       if ('problem' in status) return status.problem;
       recoveredAt = status.restoredAt;
       return null;
@@ -208,8 +244,8 @@ class RecoveryMonitor implements WorkloadClients {
     };
 
     await poll(checkRecovery, {
-      everyMs: Math.min(MAX_POLL_INTERVAL_MS, this.#stableMs / MIN_POLLS_PER_STABLE_TIME),
-      budgetMs: limitMs + this.#stableMs,
+      everyMs: Math.min(MAX_POLL_INTERVAL_MS, stableMs / MIN_POLLS_PER_STABLE_TIME),
+      budgetMs: limitMs + stableMs,
       signal: this.#context.signal,
     });
 

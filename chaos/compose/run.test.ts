@@ -89,7 +89,7 @@ function run(
     if ((reads += 1) === 1) throw new Error(BLURTED);
   };
   return runner.run({
-    target: createComposeTarget(fakeTarget(failOnce, FIELDS), 100),
+    target: createComposeTarget(fakeTarget(failOnce, FIELDS), { roundMs: 100 }),
     scenario: briefKill(variables),
     backend: 'containers',
     rounds: 1,

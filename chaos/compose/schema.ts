@@ -14,6 +14,7 @@ import { ASSERTION_CHECKS, VariableValues, COMMON_WORKLOADS } from './claims.ts'
 import { addUserExtensions } from '../workloads/custom/index.ts';
 import { createAdapterWorkload } from './adapter-workload.ts';
 import { createRecoveryWorkload } from './recovery-workload.ts';
+import type { StableTimes } from './recovery-workload.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { computeNetworkLayout, findNetworkFaultProblem } from './networks.ts';
 import { createNeededWorkload } from './needed-workload.ts';
@@ -39,15 +40,17 @@ export const COMMON_TARGET_SCHEMA: TargetSchema = {
 /**
  * Creates the schema of one target, including the workloads, checks and faults that the user has defined.
  *
- * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
  * @throws BadFileError if the user's definitions are invalid.
  */
-export function createComposeTargetSchema(description: TargetDescription, stableMs?: number): TargetSchema {
+export function createComposeTargetSchema(
+  description: TargetDescription,
+  stableTimes?: StableTimes,
+): TargetSchema {
   const builtInSchema: TargetSchema = {
     ...COMMON_TARGET_SCHEMA,
     createLayout: (nodeCount) => computeLayout(scaleTarget(description, nodeCount)),
     workloads: [
-      createRecoveryWorkload(stableMs),
+      createRecoveryWorkload(stableTimes),
       // This workload checks that the clients' calls really depend on the services that get faults.
       createNeededWorkload(description),
       { ...ASSERTION_CHECKS, defaultClaims: description.command === undefined ? {} : { assertions: true } },

@@ -137,7 +137,7 @@ async function runWithoutFaults(cluster: TargetCluster, claims = {}): Promise<re
   });
 
   const context = createStandaloneContext(cluster as never, history);
-  const { workloads } = createComposeTargetSchema(cluster.target, 1);
+  const { workloads } = createComposeTargetSchema(cluster.target, { roundMs: 1 });
   const clients = workloads.flatMap((workload) => workload.open(context, { claims } as never) ?? []);
   await runClients(context, clients, async () => undefined);
   return outputs;

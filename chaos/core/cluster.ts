@@ -38,6 +38,8 @@ export interface Cluster {
   readonly network?: Network;
   /** Which nodes are known to open connections to which other nodes, as pairs of node names. */
   readonly dependencies?: readonly (readonly [from: string, to: string])[];
+  /** Set while the cluster holds back some nodes, because it was prepared for a fault during their first start. */
+  readonly pendingStart?: PendingStart | undefined;
 
   /**
    * Finds the current leader, for a fault that is aimed at the leader.
@@ -64,10 +66,22 @@ export interface Cluster {
   close(): Promise<CloseReport>;
 }
 
+/** The rest of a cluster's first start. */
+export interface PendingStart {
+  /** Returns whether the node is ready to serve requests. */
+  isReady(nodeName: string): Promise<boolean>;
+  /**
+   * Starts all nodes that are not running, in the order of their dependencies.
+   *
+   * @throws NodeStartError if a node that others wait for does not get ready.
+   */
+  complete(): Promise<void>;
+}
+
 /** The name of a member of `Network` or `ClusterNode` that a fault may need. */
 export type Capability = NetworkCapability | NodeCapability;
 
-const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'link', 'dns'] as const;
+const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'link', 'halfOpen', 'dns'] as const;
 type NetworkCapability = (typeof NETWORK_CAPABILITIES)[number];
 
 type NodeCapability =
@@ -193,6 +207,8 @@ export interface Network {
    * `selectCondition` chooses. The fault counts as verified once these conditions have affected some traffic.
    */
   link?(description: LinkFault, selectCondition: LinkConditionSelector): Fault;
+  /** Creates a fault that silences the open TCP connections to some nodes for ever. New connections still work. */
+  halfOpen?(spec: HalfOpenSpec): Fault;
   /** Creates a fault that makes the nodes' DNS lookups fail. */
   dns?(spec: NodesSpec): Fault;
   /** Returns why the network cannot create a fault with these particular settings, or null if it can. */
@@ -206,6 +222,8 @@ export type LinkFault = {
   readonly mechanism: string;
   /** How often the fault must affect traffic to count as verified. Default: 1. */
   readonly minHits?: number;
+  /** How long the lab waits for these hits. The default allows for a message that is sent every ten seconds. */
+  readonly hitLimitMs?: number | undefined;
 };
 
 /**
@@ -213,6 +231,9 @@ export type LinkFault = {
  * dropped silently or the connections are reset.
  */
 export type CutSpec = FaultSpec & { readonly grudges: DropRules; readonly how: 'drop' | 'reset' };
+
+/** `from` lists the nodes that have opened the connections. The default is all other nodes. */
+export type HalfOpenSpec = NodesSpec & { readonly from?: readonly string[] | undefined };
 
 export type LossSpec = NodesSpec & { readonly percent: number };
 
@@ -262,12 +283,24 @@ export interface FileSyscall {
   readonly file: string;
 }
 
+export interface RecordedSyscall extends FileSyscall {
+  /**
+   * Whether a fault can be aimed at the call. That is impossible if the file gets a new name for each write, because a
+   * `*` matches only the files that exist when the fault begins.
+   */
+  readonly hasStableName: boolean;
+}
+
 /** Traces and disturbs a node's system calls. Both methods throw a FaultError if ptrace is not allowed. */
 export interface SyscallTracer {
-  /** Returns the distinct calls that the node makes during the given time. */
-  record(durationMs: number): Promise<readonly FileSyscall[]>;
   /**
-   * Waits a few seconds for the node to make the given call, and injects a failure at that call.
+   * Returns the distinct calls that the node makes during the given time. A stopped node is started, and is traced from
+   * its start.
+   */
+  record(durationMs: number): Promise<readonly RecordedSyscall[]>;
+  /**
+   * Waits a few seconds for the node to make the given call, and injects a failure at that call. A stopped node is
+   * started, and is traced from its start.
    *
    * @param failure With `kill`, the node is killed during the call. With an error code, the call fails with that code.
    *   A node that exits because of this error does not count as crashed.
@@ -364,6 +397,25 @@ export interface Preparation {
   readonly faults: readonly FaultSpec[];
   /** Whether all TCP traffic between nodes passes through proxies, even if no fault needs that. Default: false. */
   readonly hasAllProxies?: boolean;
+  /** Whether an earlier cluster has already built the images, so that they need not be built again. Default: false. */
+  readonly areImagesBuilt?: boolean;
+  /**
+   * Whether several copies of the system run at once. None of them then takes the ports that a compose file publishes.
+   * Default: false.
+   */
+  readonly isOneOfSeveralCopies?: boolean;
+  /** The data with which the system starts. By default, its volumes are empty. */
+  readonly snapshot?: VolumeSnapshot | undefined;
+}
+
+/** A copy of the volumes of a system that has been set up, together with the values that its data depends on. */
+export interface VolumeSnapshot {
+  /** The name of the Docker volume that holds the copy. */
+  readonly volume: string;
+  /** The value of the variable `secret`, which may be a password that the data contains. */
+  readonly secret: string;
+  /** The value that the system's set-up has returned. */
+  readonly setupValue: unknown;
 }
 
 export interface ClusterOptions {

@@ -41,6 +41,11 @@ export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster
   readonly label?: string | ((spec: FaultSpec) => string);
   /** True if the fault is over immediately, so that the duration (`for`) of a scenario's step does not apply. */
   readonly isInstant?: boolean;
+  /**
+   * True if the fault disturbs the first start of the system. The run then injects it before the clients start,
+   * wherever the scenario lists it.
+   */
+  readonly precedesClients?: boolean;
   /** The verbs with which a scenario can use this kind. Default: one verb with the kind's name and fields. */
   readonly verbs?: Readonly<Record<string, Verb>>;
   /**

@@ -8,6 +8,10 @@
 export interface EvidenceOptions {
   /** Whether to probe the connections between all pairs of nodes, which takes a second of CPU time. Default: true. */
   readonly shouldProbe?: boolean;
+  /**
+   * Whether the affected nodes are about to start, so that the fault need not affect a running node. Default: false.
+   */
+  readonly awaitsStart?: boolean;
 }
 
 export interface Fault {

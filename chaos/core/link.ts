@@ -60,19 +60,27 @@ export interface LinkCondition extends Toxic {
    * @returns The action to take, or null to forward the request unchanged.
    */
   readonly decideAction?: (request: ProxiedRequest) => Promise<ProxyAction | null>;
+  /** Called when the server sends data for the first time after this request. */
+  readonly onResponse?: (request: RequestPosition) => void;
+}
+
+/** Identifies a request among those that one proxy has forwarded. */
+export interface RequestPosition {
+  /** A number that differs for each connection to the same node. */
+  readonly connection: number;
+  /** The number of earlier requests on the same connection. */
+  readonly index: number;
 }
 
 /**
  * The data that a client has sent in one piece. The proxy knows no protocols, so a long message may appear as several
  * requests.
  */
-export interface ProxiedRequest {
+export interface ProxiedRequest extends RequestPosition {
   /** The first 8 KiB of the request, decoded as UTF-8. */
   readonly text: string;
   /** The size of the request. */
   readonly bytes: number;
-  /** The number of earlier requests on the same connection. */
-  readonly index: number;
 }
 
 /**
@@ -82,9 +90,9 @@ export interface ProxiedRequest {
  * Every action except `delay` closes the connection, because a stream with a gap would be unreadable.
  */
 export type ProxyAction = { readonly at: DataDirection } &
-  /** `lose` drops the whole message, and `halve` delivers only its first half. */
+  /** `lose` drops the whole message, `halve` delivers only its first half, and `close` delivers all of it. */
   (
-    | { readonly do: 'lose' | 'halve' }
+    | { readonly do: 'lose' | 'halve' | 'close' }
     | { readonly do: 'delay'; readonly ms: number }
     /** The client receives an HTTP response with this status instead. */
     | { readonly do: 'replace'; readonly status: number }

@@ -85,4 +85,11 @@ export class LimitExceededError extends Error {
  */
 export class NotSteadyError extends Error {
   readonly code = 'not_steady';
+  /** What does not work, without the message's advice, which assumes that no fault has been injected. */
+  readonly symptom: string;
+
+  constructor(message: string, symptom = message) {
+    super(message);
+    this.symptom = symptom;
+  }
 }

@@ -59,7 +59,8 @@ const MAX_CHECKER_NAME_CHARS = 18;
 
 /** Returns the fields of a scenario file with these steps. */
 export function toScenarioFields(name: string, script: FaultScript, commonFields: CommonScenarioFields) {
-  const hypothesis = `The claims hold under: ${script.description.slice(0, MAX_DESCRIPTION_CHARS)}.`;
+  const description = script.description.slice(0, MAX_DESCRIPTION_CHARS);
+  const hypothesis = `This run tests the claims under these conditions: ${description}.`;
   return { name, hypothesis, seed: script.seed, ...commonFields, steps: script.steps };
 }
 
@@ -163,6 +164,10 @@ function formatTest(
   const testUnlessInsideLab = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;
   const testFunction = target.hasCommand === true ? testUnlessInsideLab : 'test';
   const title = `${checker} holds under: ${failure.description}`;
+  // A fault at the start has already taken place when `start` resolves.
+  const startUpCount = steps.filter((step) => 'start-up' in step).length;
+  const laterSteps = startUpCount === 0 ? 'steps' : `steps.slice(${startUpCount})`;
+  const runLine = startUpCount === steps.length ? '' : `  await lab.run(${laterSteps});\n`;
   const stepsTypeAnnotation = isTypeScript ? ': Step[]' : '';
 
   return `// Written by aethel-chaos. The failure was reproduced in ${repeated.failed} of ${repeated.of} runs.
@@ -174,9 +179,8 @@ ${stepLines.join('\n')}
   ];
   const lab = await ${target.builderCode}
 ${builderLines.join('\n')};
-  await lab.run(steps);
-  await expect(lab).toHold(${formatAsCode(checker)});
-}, 600_000);
+${runLine}  await expect(lab).toHold(${formatAsCode(checker)});
+}, 1_800_000);
 `;
 }
 

@@ -7,6 +7,7 @@ import type { FreezeMethod } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
 import { nodesSchema } from '../core/fault-spec.ts';
+import { LONG_FAULT_MS } from '../core/search/variants.ts';
 import { createProcessFault } from './parts/process-fault.ts';
 import type { ProcessSteps } from './parts/process-fault.ts';
 
@@ -39,7 +40,22 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
   // These variants are tried by a sweep, which repeats a recorded run with one fault at a time. The point `service`
   // means one attempt for each service, and `holdMs` is the duration of the fault.
   sweepVariants: {
-    freeze: { rank: 10, point: 'service', description: 'the service is frozen for 2 s', holdMs: 2_000 },
+    freeze: {
+      rank: 14,
+      point: 'service',
+      needs: 'first-replica',
+      description: 'the service is frozen for 2 s',
+      holdMs: 2_000,
+    },
+    // Each replica is frozen in turn, because only one of them may hold a lease.
+    'long-freeze': {
+      rank: 33,
+      point: 'service',
+      needs: 'connected',
+      description: `the service is frozen for ${LONG_FAULT_MS / 1_000} s`,
+      holdMs: LONG_FAULT_MS,
+      isLong: true,
+    },
   },
   docs: {
     does: 'Uses the cgroup freezer, or sends SIGSTOP.',

@@ -16,6 +16,7 @@ import { crash } from './crash.ts';
 import { diskFull } from './disk-full.ts';
 import { dns } from './dns.ts';
 import { freeze } from './freeze.ts';
+import { halfOpen } from './half-open.ts';
 import { kill, stop } from './kill.ts';
 import { latency } from './latency.ts';
 import { link } from './link.ts';
@@ -24,6 +25,7 @@ import { partition } from './partition.ts';
 import { powerLoss } from './power-loss.ts';
 import { restartElsewhere } from './restart-elsewhere.ts';
 import { restart } from './restart.ts';
+import { startUp } from './start-up.ts';
 import { backup, restore, wipe } from './state.ts';
 import { syscall } from './syscall.ts';
 
@@ -32,6 +34,7 @@ export const BUILT_IN_FAULTS: readonly FaultKind[] = [
   loss,
   latency,
   link,
+  halfOpen,
   dns,
   kill,
   stop,
@@ -44,6 +47,7 @@ export const BUILT_IN_FAULTS: readonly FaultKind[] = [
   diskFull,
   powerLoss,
   syscall,
+  startUp,
   corrupt,
   backup,
   restore,

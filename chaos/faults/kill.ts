@@ -4,6 +4,7 @@
  */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
+import { LONG_FAULT_MS } from '../core/search/variants.ts';
 import type { ProcessSteps } from './parts/process-fault.ts';
 import { createProcessFault } from './parts/process-fault.ts';
 
@@ -15,14 +16,24 @@ export const kill: FaultKind<NodesSpec> = {
   // The command `sweep` injects one fault at a time. With `point: 'service'`, it tries the variant on each service of
   // the system under test.
   sweepVariants: {
-    kill: { rank: 3, point: 'service', description: 'the service is killed' },
+    kill: { rank: 5, point: 'service', needs: 'first-replica', description: 'the service is killed' },
     away: {
-      rank: 6,
+      rank: 11,
       point: 'service',
+      needs: 'dependency',
       description: 'the service is down for 4 s',
       holdMs: 4_000,
       // If the system survives `kill` but not this variant, the report blames the longer downtime.
       contrast: 'kill',
+    },
+    'long-outage': {
+      rank: 31,
+      point: 'service',
+      needs: 'dependency',
+      description: `the service is down for ${LONG_FAULT_MS / 1_000} s`,
+      holdMs: LONG_FAULT_MS,
+      isLong: true,
+      contrast: 'away',
     },
   },
 };
@@ -37,7 +48,14 @@ const stopNode: ProcessSteps['inject'] = async (node, time) => {
 export const stop: FaultKind<NodesSpec> = {
   ...createSignalFaultKind('stop', 'stopped', 'SIGTERM', stopNode),
   exploreVariants: { stop: { rank: 12, victims: ['leader', 'all'] } },
-  sweepVariants: { stop: { rank: 8, point: 'service', description: 'the service is stopped gracefully' } },
+  sweepVariants: {
+    stop: {
+      rank: 13,
+      point: 'service',
+      needs: 'first-replica',
+      description: 'the service is stopped gracefully',
+    },
+  },
 };
 
 /**

@@ -12,16 +12,19 @@ import type { InferSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { FOREVER_MS, TEST_PROCESS } from '../core/link.ts';
 import type { ProxyAction, LinkCondition, LinkConditionSelector, ProxiedRequest } from '../core/link.ts';
-import type { Layout } from '../core/scenario/scenario.ts';
 import { createFaultVerb } from '../core/scenario/verb.ts';
 import type { Verb } from '../core/scenario/verb.ts';
+import { LONG_FAULT_MS } from '../core/search/variants.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
 import { requireCapability } from './parts/required-capability.ts';
+import { findSourceProblem, resolveSources, SourceNames } from './parts/link-sources.ts';
 import { addEvidenceChecks } from './parts/fault-extension.ts';
 
 /** If a fault has had no effect, its error lists the first words of the observed requests, up to this many. */
 const MAX_SAMPLED_WORDS = 8;
+/** How long a fault waits for a reconnection. A client whose pool has spare connections may never make one. */
+const RECONNECTION_LIMIT_MS = 5_000;
 
 // NaN, which stands for a malformed duration, passes this check because `Duration` already reports it.
 const PositiveDuration = Duration.refine((ms) => Number.isNaN(ms) || ms >= 1, 'must be at least 1ms');
@@ -52,10 +55,11 @@ const DATA_EFFECTS = {
 /** The effects that apply to single requests or responses. */
 const MESSAGE_EFFECTS = {
   lose: z
-    .enum(['request', 'response', 'half-response'])
+    .enum(['request', 'response', 'half-response', 'connection'])
     .optional()
     .describe(
-      'The request, the response or the second half of the response is lost, and the connection is closed.',
+      'The request, the response or the second half of the response is lost, and the connection is closed. ' +
+        'With `connection`, the response arrives, and the connection is closed right after it.',
     ),
   delay: PositiveDuration.optional().describe('The request or its response is delayed by this duration.'),
   status: z
@@ -65,6 +69,14 @@ const MESSAGE_EFFECTS = {
     .optional()
     .describe('The proxy responds to an unencrypted HTTP request with this status code.'),
 };
+
+/** What the proxy does for each value of the option `lose`. */
+const ACTIONS_BY_LOSS = {
+  request: { at: 'toTarget', do: 'lose' },
+  response: { at: 'toDialler', do: 'lose' },
+  'half-response': { at: 'toDialler', do: 'halve' },
+  connection: { at: 'toDialler', do: 'close' },
+} as const satisfies Record<string, ProxyAction>;
 
 /** The options that select the requests to which a message effect applies. */
 const REQUEST_FILTERS = {
@@ -121,7 +133,7 @@ const OPTIONS = {
 };
 
 /** The schemas of all options of the fault: the nodes at both ends of the connections, and the `OPTIONS` above. */
-const fields = {
+export const LINK_FIELDS = {
   nodes: nodesSchema,
   from: nodesSchema
     .optional()
@@ -132,7 +144,7 @@ const fields = {
   ...OPTIONS,
 };
 
-type LinkSpec = InferSpec<typeof fields>;
+type LinkSpec = InferSpec<typeof LINK_FIELDS>;
 type LinkOptions = z.output<z.ZodObject<typeof OPTIONS>>;
 
 /**
@@ -141,23 +153,15 @@ type LinkOptions = z.output<z.ZodObject<typeof OPTIONS>>;
  */
 export type PredicateEvaluator = (predicateId: number, requestText: string) => Promise<boolean>;
 
-/** The option `from` in a scenario file, which is either one name or a list of names. */
-const SourceNames = z.union([z.string(), z.array(z.string()).min(1)]).optional();
-
 /**
  * The variants of this fault that a sweep tries. A sweep records the messages of a fault-free run, and then disturbs
- * each message in turn.
- *
- * - `rank`: Variants with a lower rank are tried first. The ranks are shared with the variants of other faults.
- * - `contrast`: The name of the most similar variant. If this variant fails and that one passes, the difference between
- *   them explains the failure.
- * - `holdMs`: How long the fault lasts.
- * - `outlastsCalls`: The fault lasts at least as long as a call may take, which reveals a missing timeout.
+ * each message in turn. `SweepVariant` explains the fields.
  */
 const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
-  'lose-answer': {
+  'lose-response': {
     rank: 1,
     point: 'message',
+    needs: 'response',
     fields: { lose: 'response' },
     description: 'the response is lost',
     contrast: 'lose',
@@ -167,29 +171,75 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
     point: 'message',
     fields: { lose: 'request' },
     description: 'the request is lost',
-    contrast: 'lose-answer',
+    contrast: 'lose-response',
+  },
+  'status-503': {
+    rank: 3,
+    point: 'message',
+    needs: 'http',
+    // Three errors in a row outlast a single retry.
+    fields: { status: 503, first: 3 },
+    description: 'up to three requests in a row get the response 503',
+    contrast: 'lose',
+  },
+  close: {
+    rank: 4,
+    point: 'message',
+    needs: 'response',
+    fields: { lose: 'connection' },
+    description: 'the connection closes after the response',
+    contrast: 'lose-response',
   },
   reconnect: {
-    rank: 5,
+    rank: 7,
     point: 'message',
     fields: { lose: 'request', reconnection: true },
     description: 'the request and the first reconnection are lost',
+    inapplicableReason: 'the client did not open a new connection at once',
+    contrast: 'lose',
+  },
+  'status-500': {
+    rank: 8,
+    point: 'message',
+    needs: 'http',
+    // The server has done the work, so a retry repeats it.
+    fields: { status: 500, on: 'response' },
+    description: 'the server handles the request, but the response is 500',
+    contrast: 'status-429',
+  },
+  'status-429': {
+    rank: 9,
+    point: 'message',
+    needs: 'http',
+    fields: { status: 429 },
+    description: 'the response is 429',
     contrast: 'lose',
   },
   half: {
-    rank: 9,
+    rank: 12,
     point: 'message',
+    needs: 'response',
     fields: { lose: 'half-response' },
     description: 'only half of the response arrives',
-    contrast: 'lose-answer',
+    contrast: 'lose-response',
   },
   stall: {
-    rank: 11,
+    rank: 15,
     point: 'message',
+    needs: 'response',
     fields: { delay: '10m', on: 'response' },
     description: 'the response stalls',
     holdMs: 1_500,
     outlastsCalls: true,
+  },
+  // A load balancer without a backend behaves like this. Clients often count such failures separately from refusals.
+  refuse: {
+    rank: 32,
+    point: 'link',
+    fields: { lose: 'request', first: 'all' },
+    description: `every connection is closed at its next request, for ${LONG_FAULT_MS / 1_000} s`,
+    holdMs: LONG_FAULT_MS,
+    isLong: true,
   },
 };
 
@@ -206,20 +256,11 @@ const LINK_VERB: Verb = {
     // Converts a step of a scenario file to the fault's options, in which `from` lists only nodes and the test process.
     (nodeNames, { from, ...options }, { layout }) => {
       const destination = { kind: 'link', nodes: nodeNames };
-      if (from === undefined) return { ...destination, ...options };
-
-      const sourceNodes = toArray(from).flatMap((source) => resolveSource(source, layout));
-      return { ...destination, from: sourceNodes, ...options };
+      return { ...destination, ...resolveSources(from, layout), ...options };
     },
   ),
-  findProblem: (stepFields, layout) => {
-    const sources = toArray(SourceNames.parse(stepFields['from']) ?? []);
-    const unknownSource = sources.find((source) => resolveSource(source, layout).length === 0);
-    if (unknownSource === undefined) return findOptionsProblem(stepFields);
-
-    const validSources = [...layout.services.keys(), TEST_PROCESS].join(', ');
-    return `from: ${unknownSource} is not one of ${validSources}. Use one of these names, or the name of a node`;
-  },
+  findProblem: (stepFields, layout) =>
+    findSourceProblem(SourceNames.parse(stepFields['from']), layout) ?? findOptionsProblem(stepFields),
 };
 
 /**
@@ -231,7 +272,7 @@ export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): Fau
   return {
     name: 'link',
     label: (spec) => `link: ${listChosenEffects(spec).join()}`,
-    fields,
+    fields: LINK_FIELDS,
     needs: 'link',
     verbs: { link: LINK_VERB },
     // The command `explore` tries these variants when it generates random faults to search for bugs. It injects them
@@ -276,7 +317,8 @@ function createLinkFault(
   const description = describeLinkSpec(spec);
   // A hit is one occasion on which the fault affects traffic. With `reconnection`, the fault must hit twice: the
   // selected request, and the first request of the next connection.
-  const summary = { kind: 'link', mechanism: description, minHits: spec.reconnection ? 2 : 1 };
+  const hits = spec.reconnection ? { minHits: 2, hitLimitMs: RECONNECTION_LIMIT_MS } : { minHits: 1 };
+  const summary = { kind: 'link', mechanism: description, ...hits };
   const sampledWords = new Set<string>();
   const fault = requireCapability(
     network?.link?.(summary, createLinkConditionSelector(spec, evaluatePredicate, sampledWords)),
@@ -362,7 +404,7 @@ function createDataCondition(options: LinkOptions): LinkCondition {
 /** Returns what the proxy does to a selected request or its response, or null if the options have no message effect. */
 function findMessageAction(options: LinkOptions): ProxyAction | null {
   const { lose, delay, status } = options;
-  if (lose !== undefined) return { at: toDirection(lose), do: lose === 'half-response' ? 'halve' : 'lose' };
+  if (lose !== undefined) return ACTIONS_BY_LOSS[lose];
 
   const direction = toDirection(options.on ?? 'request');
   if (delay !== undefined) return { at: direction, do: 'delay', ms: delay };
@@ -467,22 +509,6 @@ function listEffectNames(): readonly string[] {
 /** Returns the names of the effects that are set in the options. Valid options have exactly one. */
 function listChosenEffects(options: Readonly<Record<string, unknown>>): readonly string[] {
   return listEffectNames().filter((name) => options[name] !== undefined);
-}
-
-/**
- * Resolves a name in the option `from`. A service resolves to its nodes, while a node and the test's own process
- * resolve to themselves. An unknown name resolves to an empty list.
- */
-function resolveSource(name: string, layout: Layout): readonly string[] {
-  const serviceNodes = layout.services.get(name);
-  if (serviceNodes !== undefined) return serviceNodes;
-
-  const isKnown = name === TEST_PROCESS || layout.nodes.includes(name);
-  return isKnown ? [name] : [];
-}
-
-function toArray(names: string | readonly string[]): readonly string[] {
-  return [names].flat();
 }
 
 /** Describes the fault for reports, for example as `a proxy from api to db: lose "response"`. */

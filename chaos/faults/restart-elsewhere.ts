@@ -23,8 +23,9 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   sweepVariants: {
     move: {
       // Faults with a lower rank are tried first.
-      rank: 4,
+      rank: 6,
       point: 'service',
+      needs: 'dependency',
       description: 'the service restarts at another IP address',
       // If the system fails, the sweep also tries a plain `kill`, to see whether the new address is the cause.
       contrast: 'kill',

@@ -12,7 +12,7 @@ import { requireCapability } from './parts/required-capability.ts';
 import { createProcessFault } from './parts/process-fault.ts';
 
 /** The schemas of the fault's options. */
-const fields = {
+export const SYSCALL_FIELDS = {
   nodes: nodesSchema,
   call: z.enum(FILE_SYSCALLS),
   file: z
@@ -32,10 +32,10 @@ const fields = {
     ),
 };
 
-export const syscall: FaultKind<InferSpec<typeof fields>> = {
+export const syscall: FaultKind<InferSpec<typeof SYSCALL_FIELDS>> = {
   name: 'syscall',
   label: 'system call',
-  fields,
+  fields: SYSCALL_FIELDS,
   // The cluster must be able to intercept system calls.
   needs: 'syscalls',
   // The affected nodes count as stopped during the fault.
@@ -43,15 +43,15 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   // A sweep repeats a recorded run many times, each time with one fault at one point. It tries these variants at each
   // recorded system call. Among all kinds of fault, the variants with a lower `rank` are tried first.
   sweepVariants: {
-    'kill-in': { rank: 7, point: 'syscall', description: 'the service is killed during the system call' },
+    'kill-in': { rank: 10, point: 'syscall', description: 'the service is killed during the system call' },
     EIO: {
-      rank: 12,
+      rank: 16,
       point: 'syscall',
       fields: { how: 'EIO' },
       description: 'the system call fails with EIO',
     },
     ENOSPC: {
-      rank: 13,
+      rank: 17,
       point: 'syscall',
       fields: { how: 'ENOSPC' },
       description: 'the system call fails with ENOSPC',
@@ -59,7 +59,7 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   },
   docs: {
     does:
-      'Waits up to 5 s for the system call, and then kills the node or makes the ' +
+      'Waits up to 8 s for the system call, and then kills the node or makes the ' +
       'call fail. A node that exits after the error is started again.',
     proof: 'strace has intercepted the system call.',
   },

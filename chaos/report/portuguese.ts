@@ -100,6 +100,8 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   restart: 'reinício',
   'restart at another address': 'reinício em outro endereço',
   'damaged store': 'armazenamento danificado',
+  'half-open connections': 'conexões semiabertas',
+  'disturbed start-up': 'partida perturbada',
   'system call': 'chamada de sistema',
   'power loss': 'queda de energia',
   'state destroyed': 'estado destruído',

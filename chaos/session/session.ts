@@ -11,7 +11,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { formatFailureMessage } from '../api/protocol.ts';
-import type { Commands, LabRequest, UncheckedStep } from '../api/protocol.ts';
+import type { Commands, LabRequest, NodeReference, UncheckedStep } from '../api/protocol.ts';
 import type { LabResult, SweepOptions, SweepResult } from '../api/types.ts';
 import type { FunctionInvoker } from '../workloads/custom/host.ts';
 import { createNodeHandle } from '../workloads/custom/module.ts';
@@ -36,7 +36,9 @@ import type { Run } from '../core/run/results.ts';
 import { RUN_FILES } from '../core/run/run-directory.ts';
 import { createRunSchedule } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { SWEEP_STABLE_MS, runSweep } from '../sweep/command.ts';
+import type { StableTimes } from '../compose/recovery-workload.ts';
+import { runSweep } from '../sweep/command.ts';
+import { SWEEP_STABLE_TIMES } from '../sweep/limits.ts';
 import { createSubject } from './subject.ts';
 
 /** The parts of a started run that the commands use. */
@@ -88,10 +90,10 @@ export class Session implements Commands {
   /** Settles when the run ends. Null until the test calls `start`. */
   #runResult: Promise<LabResult> | null = null;
   /**
-   * The cluster is set earlier than `#activeRun`, because the clients call the test's functions while the run is still
-   * starting, and those functions may look up nodes.
+   * The clusters for which the test's functions were called, by their ids. A cluster is added before `#activeRun` is
+   * set, because the clients call those functions while the run is still starting, and they may look up nodes.
    */
-  #cluster: Cluster | null = null;
+  readonly #clustersById = new Map<string, Cluster>();
 
   constructor(
     reportProgress: (line: string) => void,
@@ -117,7 +119,7 @@ export class Session implements Commands {
     return { nodes: nodeNames, seed };
   }
 
-  /** Runs a sweep, which tries many faults one by one, each on a newly started system. */
+  /** Runs a sweep, which tries many faults one by one, on its own copies of the system. */
   sweep(request: LabRequest, options: SweepOptions): Promise<SweepResult> {
     if ('containers' in request.subject)
       throw new TypeError(
@@ -217,19 +219,19 @@ export class Session implements Commands {
     return lastStatus;
   }
 
-  async endpoint(nodeName: string, role: string | null): ReturnType<Commands['endpoint']> {
-    return this.#createNodeHandle(nodeName).endpoint(role ?? undefined);
+  async endpoint(node: NodeReference, role: string | null): ReturnType<Commands['endpoint']> {
+    return this.#createNodeHandle(node).endpoint(role ?? undefined);
   }
 
-  exec(nodeName: string, command: readonly string[]): ReturnType<Commands['exec']> {
-    return this.#createNodeHandle(nodeName).exec(command);
+  exec(node: NodeReference, command: readonly string[]): ReturnType<Commands['exec']> {
+    return this.#createNodeHandle(node).exec(command);
   }
 
   /** Returns a node's log. After the run has ended, the log is read from the run's directory. */
-  async logs(nodeName: string): Promise<string> {
-    const node = this.#createNodeHandle(nodeName);
+  async logs(reference: NodeReference): Promise<string> {
+    const node = this.#createNodeHandle(reference);
     if (this.#runDirectory === null) return node.logs();
-    return readFileSync(path.join(this.#runDirectory, `${nodeName}.log`), 'utf8');
+    return readFileSync(path.join(this.#runDirectory, `${node.name}.log`), 'utf8');
   }
 
   /** Lets the run continue to its final checks, and returns its result. */
@@ -288,7 +290,7 @@ export class Session implements Commands {
 
     // A sweep starts its own clusters, so a project that earlier tests have left running is removed first.
     await this.#sharedCluster.close();
-    const { target, nodes } = await this.#createSubject(request, SWEEP_STABLE_MS);
+    const { target, nodes } = await this.#createSubject(request, SWEEP_STABLE_TIMES);
 
     return runSweep(target, {
       ...options,
@@ -361,18 +363,19 @@ export class Session implements Commands {
    * Builds the subject, which is the system under test together with the workloads, checks and faults that the test has
    * defined.
    *
-   * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
+   * @param stableTimes How long the nodes must keep serving after a fault to count as recovered.
    */
-  #createSubject(request: LabRequest, stableMs?: number): ReturnType<typeof createSubject> {
+  #createSubject(request: LabRequest, stableTimes?: StableTimes): ReturnType<typeof createSubject> {
     // The outline lists the test's workloads, checks and faults. Their functions run in the test's own process.
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
     const createInvoker = (cluster: Cluster): FunctionInvoker => {
-      this.#cluster = cluster;
-      return this.#invokeTestFunction;
+      const clusterId = cluster.runId;
+      this.#clustersById.set(clusterId, cluster);
+      return (invocation, signal) => this.#invokeTestFunction({ ...invocation, clusterId }, signal);
     };
 
     const options = { signal: this.#abortController.signal, reportProgress: this.#reportProgress };
-    return createSubject(request, { source: 'Lab', outline, createInvoker }, options, stableMs);
+    return createSubject(request, { source: 'Lab', outline, createInvoker }, options, stableTimes);
   }
 
   /** Waits for `work`. If the run ends first, throws an error with the run's verdict and reasons. */
@@ -417,9 +420,9 @@ export class Session implements Commands {
     return this.#activeRun;
   }
 
-  #createNodeHandle(nodeName: string): NodeHandle {
-    const cluster = this.#cluster ?? this.#getActiveRun().context.cluster;
-    return createNodeHandle(cluster, nodeName);
+  #createNodeHandle({ name, clusterId = '' }: NodeReference): NodeHandle {
+    const cluster = this.#clustersById.get(clusterId) ?? this.#getActiveRun().context.cluster;
+    return createNodeHandle(cluster, name);
   }
 }
 

@@ -21,6 +21,7 @@ import type { UserFunctions } from '../workloads/custom/module.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { createComposeTarget } from '../compose/compose-target.ts';
+import type { StableTimes } from '../compose/recovery-workload.ts';
 import { draftTarget } from '../compose/scaffold.ts';
 import { findComposeSources, findOverrideFile } from '../compose/sources.ts';
 import { readTargetDescription } from '../compose/target.ts';
@@ -63,14 +64,14 @@ export interface PluginModule {
 /**
  * Builds the target that a test has requested, and extends it with the test's own workloads, checks and faults.
  *
- * @param stableMs How long the nodes must keep serving after a fault to count as recovered. A plug-in ignores it.
+ * @param stableTimes How long the nodes must keep serving after a fault to count as recovered. A plug-in ignores them.
  * @throws TypeError, RangeError or BadFileError if the request is invalid.
  */
 export async function createSubject(
   request: LabRequest,
   testFunctions: UserFunctions,
   options: StartOptions,
-  stableMs?: number,
+  stableTimes?: StableTimes,
 ): Promise<Subject> {
   // `request.subject` is not a `Subject` yet. It names a target file, compose files or running containers. `use` holds
   // either a plug-in or fields of a target file.
@@ -132,8 +133,8 @@ export async function createSubject(
     // The test chooses its faults only after the project has started.
     hasUnplannedFaults: true,
   };
-  const defaultStableMs = isShared ? SHARED_PROJECT_STABLE_MS : undefined;
-  return { target: createComposeTarget(testDescription, stableMs ?? defaultStableMs), nodes: null };
+  const defaultStableTimes = isShared ? { roundMs: SHARED_PROJECT_STABLE_MS } : {};
+  return { target: createComposeTarget(testDescription, stableTimes ?? defaultStableTimes), nodes: null };
 }
 
 function requireBackend({ name, backends = ['containers'] }: Target, backend: Backend): void {

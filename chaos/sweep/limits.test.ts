@@ -1,9 +1,11 @@
-/** How long a sweep waits for calls. */
+/** How a sweep derives its time limits from the run without faults. */
 import { createComposeTarget } from '../compose/compose-target.ts';
 import { readTargetDescription } from '../compose/target.ts';
 import { History } from '../core/history/history.ts';
-import { createCommonScenarioFields } from './command.ts';
-import { watchForHangingCalls } from './trial-runner.ts';
+import { CLEAN_RUN_PROFILE } from '../test/support/sweep-model.ts';
+import { CallLog } from './call-log.ts';
+import { SweepLimits } from './limits.ts';
+import { computeCopyLimit } from './load-meter.ts';
 
 const TARGET = {
   name: 'a',
@@ -12,6 +14,7 @@ const TARGET = {
   clients: { port: 'http' },
   command: 'true',
 };
+const GIB = 2 ** 30;
 
 it.each([
   [{}, {}, '13s'],
@@ -19,25 +22,64 @@ it.each([
   [{}, { 'calls-end': '60s' }, '63s'],
   [{ 'calls-end': '60s' }, { 'calls-end': '2s' }, '5s'],
 ])('with %j in the target and %j in the test, a call of 1 s may take %s', async (claims, own, limit) => {
-  const target = createComposeTarget(
-    await readTargetDescription('t.yml', JSON.stringify({ ...TARGET, claims })),
-  );
-  expect(
-    createCommonScenarioFields(target, { nodes: null, commonFields: { claims: own } }, 1_000).claims?.[
-      'calls-end'
-    ],
-  ).toBe(limit);
+  const limits = await createLimits(claims, own);
+
+  const fields = limits.createTrialFields({ ...CLEAN_RUN_PROFILE, slowestCallMs: 1_000 }, { isLong: false });
+
+  expect(fields.claims?.['calls-end']).toBe(limit);
 });
 
-it('takes an open call for hanging only once a later one has succeeded', async () => {
+it('measures a slow command without a limit, and derives the limits of the trials from it', async () => {
+  const limits = await createLimits();
+
+  const trialFields = limits.createTrialFields(
+    { ...CLEAN_RUN_PROFILE, slowestCallMs: 300_000 },
+    { isLong: false },
+  );
+
+  expect(limits.createRecordingFields().except).toHaveProperty(['calls-end']);
+  expect(trialFields.claims).toMatchObject({ 'calls-end': '910s', recovery: '920s' });
+});
+
+it('allows for a timeout of a minute after a long fault, and for the errors of the clean run', async () => {
+  const limits = await createLimits();
+
+  const fields = limits.createTrialFields({ ...CLEAN_RUN_PROFILE, failureShare: 0.025 }, { isLong: true });
+
+  expect(fields.claims).toEqual({ 'calls-end': '70s', recovery: '70s', 'background-errors': '2.5%' });
+});
+
+it.each([
+  ['an idle project on two cores', 2, 24, 0.01, 8],
+  ['a busy project on two cores', 2, 24, 0.6, 2],
+  ['a project that overloads the machine', 2, 24, 3, 1],
+  ['an engine with little memory', 8, 4, 0.01, 2],
+])('limits the copies for %s', (_situation, coreCount, memoryGib, usedCores, copyCount) => {
+  expect(computeCopyLimit({ coreCount, memoryBytes: memoryGib * GIB }, usedCores, 3)).toBe(copyCount);
+});
+
+it('takes an open call for hanging only once a later one has succeeded', () => {
   const history = new History(null);
-  const haveEnded = watchForHangingCalls({ history, signal: new AbortController().signal }, 0);
+  const callLog = new CallLog();
+  history.addListener((op) => callLog.add(op));
   const callAt = (time: number) => history.invoke({ f: 'get', value: null }, time);
+
   const first = callAt(1);
   callAt(2).complete('fail');
-  expect(await haveEnded()).toBe(true);
+  expect(callLog.watchOvertakenCalls()()).toBe(true);
+
   callAt(3).complete('ok');
-  expect(await haveEnded()).toBe(false);
+  const haveCallsEnded = callLog.watchOvertakenCalls();
+  expect(haveCallsEnded()).toBe(false);
+
   first.complete('info');
-  expect(await haveEnded()).toBe(true);
+  expect(haveCallsEnded()).toBe(true);
 });
+
+async function createLimits(targetClaims = {}, testClaims = {}): Promise<SweepLimits> {
+  const description = await readTargetDescription(
+    't.yml',
+    JSON.stringify({ ...TARGET, claims: targetClaims }),
+  );
+  return new SweepLimits(createComposeTarget(description), null, { claims: testClaims });
+}

@@ -3,8 +3,16 @@ import { parseFileCalls } from '../backends/docker/strace.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { kill } from '../faults/kill.ts';
-import { listMessagePoints, listServicePoints, listSyscallPoints } from './points.ts';
-import type { RecordedRequest } from './points.ts';
+import type { RecordedRequest } from './message-types.ts';
+import {
+  listApplicationServices,
+  listLinkPoints,
+  listMessagePoints,
+  listServicePoints,
+  listStartUpPoints,
+  listSyscallPoints,
+} from './points.ts';
+import type { FaultPoint } from './points.ts';
 import { SweepVariants } from './trials.ts';
 
 const NODES = ['api-1', 'api-2', 'db'];
@@ -13,6 +21,7 @@ const SERVICES = new Map([
   ['db', ['db']],
 ]);
 const LAYOUT = { nodes: NODES, servers: ['api-1', 'api-2'], services: SERVICES, ports: ['sql'] };
+const VARIANTS = new SweepVariants(BUILT_IN_FAULTS);
 const TRACE = `write(5</data/wal/0000000000000000-00000000000000a1.wal>
 write(5</data/wal/0000000000000001-00000000000000b2.wal>
 fdatasync(7</data/db>) = 0
@@ -20,7 +29,11 @@ rename("/data/a.tmp", "/data/a") = 0
 write(1<pipe:[77]>
 write(9<socket:[78]>
 write(3</dev/null>
-write(4</data/$(reboot)>`;
+write(4</data/$(reboot)>
+write(6</data/input-17>
+--- second trace ---
+write(5</data/wal/0000000000000001-00000000000000b2.wal>
+write(6</data/input-18>`;
 
 it('names a message by its link and its first words, whatever its ids and its replica', () => {
   expect(
@@ -79,25 +92,102 @@ it('names encrypted messages by their size, and counts the sizes that are too ra
   expect(aimsOf(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
 });
 
+it('gives one name to the logins of all connections, whatever their nonces', () => {
+  const nonces = ['pHKnNfznqXBiC+ntitlKHsvs', 'zzQkWmeoPa/RvvTbnsa'];
+  const logins = nonces.map((nonce, connection) => ({
+    ...heard(`p\0\0\0\x37SCRAM-SHA-256\0\0\0\0 n,,n=*,r=${nonce}`, 1),
+    connection,
+  }));
+
+  expect(Object.keys(aimsOf(...logins))).toEqual(['api → db: SHA']);
+});
+
+it('keeps the text of a query for the report, unless it may contain a secret', () => {
+  const requests = [
+    heard('Q\0\0\0\x10select name\nfrom users', 20),
+    heard('update users set password = x', 21),
+  ];
+
+  expect(listMessagePoints(requests, LAYOUT).points.map((point) => point.example)).toEqual([
+    'Q select name from users',
+    undefined,
+  ]);
+});
+
 it('finds the calls on data files, with a pattern for the numbers in their names', () => {
   expect(parseFileCalls(TRACE)).toEqual([
-    { call: 'write', file: '/data/wal/*.wal' },
-    { call: 'fdatasync', file: '/data/db' },
-    { call: 'rename', file: '/data/a.tmp' },
+    { call: 'write', file: '/data/wal/*.wal', hasStableName: true },
+    { call: 'fdatasync', file: '/data/db', hasStableName: true },
+    { call: 'rename', file: '/data/a.tmp', hasStableName: true },
+    { call: 'write', file: '/data/input-*', hasStableName: false },
+  ]);
+});
+
+it('counts a file that gets a new name for each write, and gives it no point', () => {
+  const { points, omittedCount } = listSyscallPoints('db', parseFileCalls(TRACE));
+
+  expect([points.length, omittedCount]).toEqual([3, 1]);
+});
+
+it('tries faults of the response only if there is one, and error statuses only on HTTP', () => {
+  const requests = [{ ...heard('goodbye', 20), hasResponse: false }, heard('GET /stock HTTP/1.1\r\n', 21)];
+
+  expect(listVariantsByPoint(listMessagePoints(requests, LAYOUT).points)).toEqual({
+    'api → db: goodbye': 'lose reconnect',
+    'api → db: GET /stock': 'lose-response lose status-503 close reconnect status-500 status-429 half stall',
+  });
+});
+
+it('freezes each replica for long, and takes down only the services that others connect to', () => {
+  const layout = { ...LAYOUT, services: new Map([...SERVICES, ['worker', ['worker']]]) };
+  const requests = [heard('ping', 20), { ...heard('ping', 20), from: 'worker' }];
+
+  expect(
+    listVariantsByPoint([...listServicePoints(requests, layout), ...listLinkPoints(requests, layout)]),
+  ).toEqual({
+    'api-1': 'kill move away stop freeze long-outage long-freeze',
+    'api-2': 'long-freeze',
+    db: 'kill move away stop freeze long-outage long-freeze',
+    worker: 'kill stop freeze long-freeze',
+    'api, worker → db': 'half-open refuse',
+  });
+});
+
+it('disturbs the dependencies, the first messages and the writes of a starting application', () => {
+  const laterRequests = [heard('select stock', 20)];
+  const laterPoints = listMessagePoints(laterRequests, LAYOUT).points;
+  const recording = {
+    requests: [heard('create table orders', 2), ...laterRequests],
+    fileCalls: parseFileCalls(TRACE),
+  };
+
+  const { points } = listStartUpPoints('api', recording, laterPoints, LAYOUT);
+
+  expect(listApplicationServices(laterRequests, LAYOUT)).toEqual(['api']);
+  expect(VARIANTS.createTrials(points).map((trial) => VARIANTS.toStep(trial, 0))).toEqual([
+    { 'start-up': 'api', late: 'db' },
+    { 'start-up': 'api', to: 'db', match: 'create.*table.*orders', lose: 'response' },
+    { 'start-up': 'api', call: 'fdatasync', file: '/data/db' },
+    { 'start-up': 'api', call: 'rename', file: '/data/a.tmp' },
   ]);
 });
 
 it('makes of each trial a step that a scenario takes', () => {
-  const { points } = listMessagePoints([heard('HELLO', 0), heard('ping', 50)], LAYOUT);
-  const variants = new SweepVariants(BUILT_IN_FAULTS);
-  const trials = variants.createTrials([
-    ...points,
-    ...listServicePoints(LAYOUT),
-    ...listSyscallPoints('db', parseFileCalls(TRACE)),
+  const requests = [heard('HELLO', 0), heard('GET /stock HTTP/1.1\r\n', 50)];
+  const recording = { requests, fileCalls: parseFileCalls(TRACE) };
+  const trials = VARIANTS.createTrials([
+    ...listMessagePoints(requests, LAYOUT).points,
+    ...listServicePoints(requests, LAYOUT),
+    ...listLinkPoints(requests, LAYOUT),
+    ...listSyscallPoints('db', recording.fileCalls).points,
+    ...listStartUpPoints('api', { ...recording, requests: requests.slice(1) }, [], LAYOUT).points,
   ]);
-  expect(trials).toHaveLength(2 * 5 + 2 * 5 + 3 * 3);
-  const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => variants.toStep(trial, 0)) });
+  const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => VARIANTS.toStep(trial, 0)) });
   const target = { createLayout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
+
+  expect(new Set(trials.map((trial) => trial.variant))).toEqual(
+    new Set(VARIANTS.all.map(({ name }) => name)),
+  );
   expect(readScenarioFile('all.yml', target, null, source).name).toBe('all');
 });
 
@@ -107,17 +197,36 @@ it('tries the variants that a new kind of fault declares, after those with a ran
   } as const;
   const variants = new SweepVariants([{ ...kill, name: 'reboot', sweepVariants }, kill]);
 
-  const trials = variants.createTrials(listServicePoints(LAYOUT)).filter(({ point }) => point.name === 'db');
+  const trials = variants
+    .createTrials(listServicePoints([heard('ping', 20)], LAYOUT))
+    .filter(({ point }) => point.name === 'db');
 
   expect(trials.map((trial) => variants.toStep(trial, 0))).toEqual([
     { kill: 'db', for: '0s' },
     { kill: 'db', for: '4s' },
+    { kill: 'db', for: '45s' },
     { reboot: 'db', for: '0.5s' },
   ]);
 });
 
 function heard(text: string, index: number): RecordedRequest {
-  return { from: 'api-1', to: 'db', role: 'sql', text, bytes: text.length, index, isAfterReconnect: false };
+  const link = { from: 'api-1', to: 'db', role: 'sql' };
+  return {
+    ...link,
+    text,
+    bytes: text.length,
+    connection: 1,
+    index,
+    isAfterReconnect: false,
+    hasResponse: true,
+  };
+}
+
+function listVariantsByPoint(points: readonly FaultPoint[]): object {
+  const trialsByPoint = Map.groupBy(VARIANTS.createTrials(points), (trial) => trial.point.name);
+  return Object.fromEntries(
+    Array.from(trialsByPoint, ([name, trials]) => [name, trials.map((trial) => trial.variant).join(' ')]),
+  );
 }
 
 function aimsOf(...all: readonly RecordedRequest[]): object {

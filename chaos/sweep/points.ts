@@ -1,287 +1,274 @@
 /**
- * Derives the fault points of a project from a recording of a fault-free run. A fault point is a place where a sweep
- * (see ./command.ts) injects faults: a type of message between two services, a system call on a file, or a service.
- *
- * The lab does not parse the project's protocols. It groups messages into types by their HTTP route, or else by their
- * first words, or else by their size.
+ * Derives the fault points of a project from recordings of fault-free runs. A fault point is a place where a sweep (see
+ * ./command.ts) injects faults: a type of message, a system call on a file, a service, the connections to a service, or
+ * a step of a service's first start. ./message-types.ts groups the recorded requests into types.
  */
 import { z } from 'zod';
-import type { FileSyscall } from '../core/cluster.ts';
+import type { RecordedSyscall } from '../core/cluster.ts';
 import { TEST_PROCESS } from '../core/link.ts';
-import type { LinkEnds, ProxiedRequest } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
+import { POINT_KINDS, POINT_TRAITS } from '../core/search/variants.ts';
+import type { PointTrait } from '../core/search/variants.ts';
+import { isHttpRequest, listMessageTypes } from './message-types.ts';
+import type { MessageType, RecordedRequest } from './message-types.ts';
 
 export const FaultPoint = z.strictObject({
-  kind: z.enum(['message', 'syscall', 'service']),
+  kind: z.enum(POINT_KINDS),
   /** The name that reports show, such as `api → db: insert into orders`. */
   name: z.string(),
   /** The service or node into which the faults are injected. */
   victim: z.string(),
   /** The options of a scenario step that restrict a fault to this point, such as a pattern for the message. */
   aim: z.record(z.string(), z.unknown()),
+  /** Decides which faults are worth trying at the point. */
+  traits: z.array(z.enum(POINT_TRAITS)).readonly(),
+  /** The text of one recorded message, such as a complete query. Only reports show it. */
+  example: z.string().optional(),
 });
 export type FaultPoint = z.infer<typeof FaultPoint>;
 
-/** A request that a proxy has recorded. */
-export type RecordedRequest = LinkEnds &
-  ProxiedRequest & {
-    /** Whether the request was recorded after the lab had closed all connections to provoke new handshakes. */
-    readonly isAfterReconnect: boolean;
-  };
-
-/** The options of a link fault that select the messages of one type. */
-type MessageMatcher = { readonly http: string } | { readonly bytes: number } | { readonly match: string };
-
-interface MessageType {
-  readonly name: string;
-  readonly matcher: MessageMatcher;
-  /** Whether these messages occur only at the start of a connection. */
-  readonly isHandshake: boolean;
-  /** Whether such a message is unlikely to occur again, so that a trial would wait for it in vain. */
-  readonly isRare: boolean;
+/** Fault points, together with the number of further places that get no point. */
+export interface PointSelection {
+  readonly points: readonly FaultPoint[];
+  readonly omittedCount: number;
 }
 
-/**
- * For each token (a sequence of letters, digits and underscores), the number of requests that contain it. A token that
- * is suitable for naming a message type is called a word.
- */
-type TokenCounts = ReadonlyMap<string, number>;
+/** The traffic from one service, or from the workload, to one port of a service. */
+interface Link {
+  readonly sender: string;
+  readonly receiver: string;
+  /** The name of the receiver's port, or null if the sender uses only one of the receiver's ports. */
+  readonly portRole: string | null;
+  readonly requests: readonly RecordedRequest[];
+}
 
-/** A message type is named after at most this many of its first words. */
-const MAX_WORDS_IN_NAME = 3;
-const MAX_WORD_LENGTH_IN_NAME = 20;
-const MIN_WORD_LENGTH = 3;
-/** In binary data, a token counts as a word only if at least this many requests contain it. */
-const MIN_BINARY_WORD_OCCURRENCES = 3;
-/** A request counts as text if the share of its unprintable characters is smaller than this. */
-const MAX_UNPRINTABLE_SHARE = 0.25;
-const MIN_HASH_LENGTH = 32;
-/**
- * Matches a word that may be followed by a secret. A name ends at such a word, because names appear in generated files
- * that users commit.
- */
-const SECRET_KEYWORD_PATTERN = /^(auth|pass|secret|token|login)/i;
-/** A name shows only this many characters of a hash, because the hash might be an access token. */
-const HASH_PREFIX_LENGTH = 6;
-/** Only this many requests at the start of a connection can belong to its handshake. */
-const MAX_HANDSHAKE_REQUESTS = 8;
 /** Only the most frequent message types between two services are kept. TLS causes many types, one for each size. */
 const MAX_MESSAGE_TYPES_PER_LINK = 24;
-/** Ids and counters vary the size of encrypted messages. A size that occurred less often is unlikely to recur. */
-const MIN_SIZE_OCCURRENCES = 3;
-/** Matches the first line of an HTTP request, and captures the method and the path without the query. */
-const HTTP_REQUEST_PATTERN = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
-/**
- * Matches a segment of a URL's path that is probably an id: it contains a digit, or `redacted`, which the lab puts in
- * place of a secret. A version such as `v1` does not match.
- */
-const VARIABLE_SEGMENT_PATTERN = /(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g;
+/** The number of replicas of a service that get a point. Each further replica would cost a long trial. */
+const MAX_REPLICAS = 3;
+/** The number of messages, and of writes, of one service's start that get a point. Each trial needs a new project. */
+const MAX_START_UP_POINTS = 6;
 
-/** Returns one point for each service. The replicas of a service are equivalent, so the point uses the first. */
-export function listServicePoints({ services }: Layout): readonly FaultPoint[] {
-  return Array.from(services, ([name, replicas]) => ({
-    kind: 'service',
-    name,
-    victim: replicas[0] ?? name,
-    aim: {},
-  }));
-}
-
-/** Returns one point for each of a node's system calls on files. */
-export function listSyscallPoints(
-  nodeName: string,
-  fileCalls: readonly FileSyscall[],
-): readonly FaultPoint[] {
-  return fileCalls.map((fileCall) => ({
-    kind: 'syscall',
-    name: `${nodeName}: ${fileCall.call} ${fileCall.file}`,
-    victim: nodeName,
-    aim: { ...fileCall },
-  }));
-}
-
-/**
- * Returns one point for each type of message on each link. A link is the traffic from one service to one port of
- * another service.
- *
- * @returns The points, and the number of rare message types that got no point.
- */
-export function listMessagePoints(
+/** Returns a point for each of the first few replicas of each service. Most faults hit only the first replica. */
+export function listServicePoints(
   requests: readonly RecordedRequest[],
-  { services }: Layout,
-): { points: readonly FaultPoint[]; omittedCount: number } {
-  const getServiceName = (nodeName: string): string => {
-    for (const [serviceName, replicas] of services) if (replicas.includes(nodeName)) return serviceName;
-    return nodeName;
-  };
+  layout: Layout,
+): readonly FaultPoint[] {
+  const links = listProjectLinks(requests, layout);
 
+  return [...layout.services].flatMap(([serviceName, replicas]) => {
+    const isDeclaredDependency = replicas.some((node) => layout.dependencies?.includes(node) === true);
+    const isDependency =
+      replicas.length > 1 || isDeclaredDependency || links.some((link) => link.receiver === serviceName);
+    const isConnected = isDependency || links.some((link) => link.sender === serviceName);
+
+    return replicas.slice(0, MAX_REPLICAS).map((nodeName, index): FaultPoint => {
+      const isFirst = index === 0;
+      const traits = listTraits({
+        'first-replica': isFirst,
+        dependency: isFirst && isDependency,
+        connected: isConnected,
+      });
+      return { kind: 'service', name: nodeName, victim: nodeName, aim: {}, traits };
+    });
+  });
+}
+
+/** Returns a point for the connections to each service that receives requests. */
+export function listLinkPoints(requests: readonly RecordedRequest[], layout: Layout): readonly FaultPoint[] {
+  const linksByReceiver = Map.groupBy(listProjectLinks(requests, layout), (link) => link.receiver);
+
+  return Array.from(linksByReceiver, ([receiver, links]): FaultPoint => {
+    const senders = [...new Set(links.map((link) => link.sender))].toSorted();
+    const traits = listTraits({ internal: senders.some((sender) => sender !== TEST_PROCESS) });
+    return {
+      kind: 'link',
+      name: `${senders.join(', ')} → ${receiver}`,
+      victim: receiver,
+      aim: { from: senders },
+      traits,
+    };
+  });
+}
+
+/** Returns a point for each of a node's system calls on files, unless the file gets a new name for each write. */
+export function listSyscallPoints(nodeName: string, fileCalls: readonly RecordedSyscall[]): PointSelection {
+  const stableCalls = fileCalls.filter((fileCall) => fileCall.hasStableName);
+  const points = stableCalls.map(({ call, file }): FaultPoint => ({
+    kind: 'syscall',
+    name: `${nodeName}: ${call} ${file}`,
+    victim: nodeName,
+    aim: { call, file },
+    traits: [],
+  }));
+  return { points, omittedCount: fileCalls.length - stableCalls.length };
+}
+
+/** Returns a point for each type of message on each link, unless the type is rare. */
+export function listMessagePoints(requests: readonly RecordedRequest[], layout: Layout): PointSelection {
   // The workload's HTTP client is not part of the system under test. Its requests count only if there are no others.
-  const projectRequests = requests.filter((request) => !isWorkloadHttpRequest(request));
-  const relevantRequests = projectRequests.length > 0 ? projectRequests : requests;
-  const requestsWithKnownSender = relevantRequests.filter(
-    ({ from }) => from === TEST_PROCESS || services.has(getServiceName(from)),
-  );
-  const requestsByLink = Map.groupBy(
-    requestsWithKnownSender,
-    ({ from, to, role }) => `${getServiceName(from)} ${getServiceName(to)} ${role}`,
-  );
+  const projectLinks = listProjectLinks(requests, layout);
+  const links = projectLinks.length > 0 ? projectLinks : groupIntoLinks(requests, layout);
 
   const points: FaultPoint[] = [];
   let omittedCount = 0;
-  for (const [linkKey, linkRequests] of requestsByLink) {
-    // A point names the port only if the sender uses several ports of the receiver.
-    const [sender = '', receiver = '', portRole = ''] = linkKey.split(' ');
-    const usesSeveralPorts = [...requestsByLink.keys()].some(
-      (otherKey) => otherKey !== linkKey && otherKey.startsWith(`${sender} ${receiver} `),
-    );
-    const portSuffix = usesSeveralPorts ? `:${portRole}` : '';
-    const linkOptions = usesSeveralPorts ? { from: sender, ports: [portRole] } : { from: sender };
-
-    const allTypes = listMessageTypes(linkRequests);
+  for (const link of links) {
+    const allTypes = listMessageTypes(link.requests);
     const frequentTypes = allTypes.filter((type) => !type.isRare).slice(0, MAX_MESSAGE_TYPES_PER_LINK);
     omittedCount += allTypes.length - frequentTypes.length;
 
-    for (const { name, matcher, isHandshake } of frequentTypes) {
-      const label = isHandshake ? `${name} (handshake)` : name;
+    for (const type of frequentTypes) {
+      const point = createMessagePoint(link, type);
       // The option `fresh` makes a fault close the open connections, so that the handshake occurs again.
-      const handshakeOptions = isHandshake ? { fresh: true } : {};
-      points.push({
-        kind: 'message',
-        name: `${sender} → ${receiver}${portSuffix}: ${label}`,
-        victim: receiver,
-        aim: { ...linkOptions, ...matcher, ...handshakeOptions },
-      });
+      const handshakePoint = {
+        ...point,
+        name: `${point.name} (handshake)`,
+        aim: { ...point.aim, fresh: true },
+      };
+      points.push(type.isHandshake ? handshakePoint : point);
     }
   }
   return { points, omittedCount };
 }
 
-function isWorkloadHttpRequest({ from, text }: RecordedRequest): boolean {
-  return from === TEST_PROCESS && HTTP_REQUEST_PATTERN.test(text);
+/**
+ * Lists the services whose first start is worth disturbing: those that connect to other services, and those that serve
+ * the workload over HTTP. The others are usually databases, whose initialisation is not the project's own code.
+ */
+export function listApplicationServices(
+  requests: readonly RecordedRequest[],
+  layout: Layout,
+): readonly string[] {
+  const senders = listProjectLinks(requests, layout)
+    .filter((link) => link.sender !== link.receiver)
+    .map((link) => link.sender);
+  const frontLinks = groupIntoLinks(requests.filter(isWorkloadHttpRequest), layout);
+  const names = new Set([...senders, ...frontLinks.map((link) => link.receiver)]);
+  return [...layout.services.keys()].filter((name) => names.has(name));
 }
 
-/** Groups the requests of one link into message types. The most frequent type comes first. */
-function listMessageTypes(requests: readonly RecordedRequest[]): readonly MessageType[] {
-  const tokenCounts = countTokens(requests);
-  const requestsByType = Map.groupBy(requests, (request) => computeTypeName(request, tokenCounts));
-  const typeNames = [...requestsByType.keys()];
-  const groupsByFrequency = [...requestsByType].toSorted(([, a], [, b]) => b.length - a.length);
-  const hasLongConnections = !requests.every(isEarlyInConnection);
+/**
+ * Returns the points of a service's first start: its dependencies, the messages that it does not send later, and its
+ * writes.
+ *
+ * @param recording What the service did while it started.
+ * @param laterPoints The points of the running project.
+ */
+export function listStartUpPoints(
+  serviceName: string,
+  recording: {
+    readonly requests: readonly RecordedRequest[];
+    readonly fileCalls: readonly RecordedSyscall[];
+  },
+  laterPoints: readonly FaultPoint[],
+  layout: Layout,
+): PointSelection {
+  const createPoint = (name: string, aim: FaultPoint['aim'], traits: readonly PointTrait[]): FaultPoint => ({
+    kind: 'start-up',
+    name,
+    victim: serviceName,
+    aim,
+    traits,
+  });
+  const links = groupIntoLinks(recording.requests, layout).filter(
+    ({ sender, receiver }) => sender === serviceName && receiver !== serviceName,
+  );
+  const laterMessages = laterPoints.filter(
+    (point) => point.kind === 'message' && point.aim['from'] === serviceName,
+  );
 
-  const types: MessageType[] = [];
-  for (const [name, typeRequests] of groupsByFrequency) {
-    const [sample] = typeRequests;
-    if (sample === undefined) continue;
+  const dependencies = new Set([
+    ...links.map((link) => link.receiver),
+    ...laterMessages.map((point) => point.victim),
+  ]);
+  dependencies.delete(serviceName);
+  const dependencyPoints = Array.from(dependencies, (dependency) =>
+    createPoint(`${serviceName} starts before ${dependency}`, { late: dependency }, ['late-dependency']),
+  );
 
-    // A type is a handshake if it occurs only early in a connection. If all connections are short, that proves nothing.
-    // The type must then also have appeared only after the lab forced a reconnect.
-    const occursOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
-    const isHandshake =
-      typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
-    // A type that appeared only after the forced reconnect, but is no handshake, is not normal traffic.
-    if (occursOnlyAfterReconnect && !isHandshake) continue;
+  const messagePoints: FaultPoint[] = [];
+  for (const link of links) {
+    for (const type of listMessageTypes(link.requests)) {
+      const { name, aim, traits, ...otherFields } = createMessagePoint(link, type);
+      const isSentLater = laterMessages.some(
+        (point) => point.name === name || point.name === `${name} (handshake)`,
+      );
+      if (isSentLater || type.isRare || !type.hasResponse) continue;
 
-    const words = extractWords(sample, tokenCounts);
-    if (findHttpRoute(sample) !== null) {
-      types.push({ name, matcher: { http: name }, isHandshake, isRare: false });
-    } else if (words.length === 0) {
-      const isRare = !isHandshake && typeRequests.length < MIN_SIZE_OCCURRENCES;
-      types.push({ name, matcher: { bytes: sample.bytes }, isHandshake, isRare });
-    } else if (!isPipelinedCombination(words, typeNames)) {
-      types.push({
-        name,
-        matcher: { match: createMatchPattern(words, requests) },
-        isHandshake,
-        isRare: false,
-      });
+      const { from: _sender, ...filters } = aim;
+      messagePoints.push({ ...otherFields, ...createPoint(name, { to: link.receiver, ...filters }, traits) });
     }
   }
-  return types;
-}
 
-/** Returns whether a request came early enough on its connection to be part of a handshake. */
-function isEarlyInConnection(request: RecordedRequest): boolean {
-  return request.index < MAX_HANDSHAKE_REQUESTS;
-}
+  // A `*` matches only existing files, and the volumes are empty.
+  const writePoints = recording.fileCalls
+    .filter(({ file }) => !file.includes('*'))
+    .map(({ call, file }) => createPoint(`${serviceName}: ${call} ${file}`, { call, file }, ['write']));
 
-function countTokens(requests: readonly RecordedRequest[]): TokenCounts {
-  const counts = new Map<string, number>();
-  for (const { text } of requests) {
-    const distinctTokens = new Set(text.match(/\w+/g));
-    for (const token of distinctTokens) counts.set(token, (counts.get(token) ?? 0) + 1);
-  }
-  return counts;
-}
-
-/** Names the type of a request after its HTTP route, or else after its first words, or else after its size. */
-function computeTypeName(request: RecordedRequest, tokenCounts: TokenCounts): string {
-  const route = findHttpRoute(request);
-  if (route !== null) return route;
-
-  const words = extractWords(request, tokenCounts);
-  if (words.length === 0) return `${request.bytes} bytes`;
-  return words.map((word) => word.slice(0, MAX_WORD_LENGTH_IN_NAME)).join(' ');
-}
-
-/** Returns a route such as `GET /v1/orders/*`, with a wildcard for each id. Returns null for other protocols. */
-function findHttpRoute({ text }: RecordedRequest): string | null {
-  const methodAndPath = HTTP_REQUEST_PATTERN.exec(text)?.[1];
-  if (methodAndPath === undefined) return null;
-  return methodAndPath.replaceAll(VARIABLE_SEGMENT_PATTERN, '*');
-}
-
-/** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids and secrets are left out. */
-function extractWords({ text }: RecordedRequest, tokenCounts: TokenCounts): readonly string[] {
-  // This removes white space, printable ASCII characters and zero bytes.
-  const unprintableCharacters = text.replaceAll(/[\s -~\0]/g, '');
-  const isText = unprintableCharacters.length < text.length * MAX_UNPRINTABLE_SHARE;
-
-  const isWord = (token: string): boolean => {
-    const occurrences = tokenCounts.get(token) ?? 0;
-    // A token with digits is usually an id. The exception is a recurring hash, such as the name of a Redis script.
-    if (hasDigit(token)) return token.length >= MIN_HASH_LENGTH && occurrences > 1;
-    if (token.length < MIN_WORD_LENGTH || token === 'redacted') return false;
-    // Encrypted data contains letters by chance, so a word in binary data must recur.
-    return isText || occurrences >= MIN_BINARY_WORD_OCCURRENCES;
-  };
-
-  const tokens = text.match(/\w+/g) ?? [];
-  const firstWords = tokens.filter(isWord).slice(0, MAX_WORDS_IN_NAME);
-  const secretKeywordIndex = firstWords.findIndex((word) => SECRET_KEYWORD_PATTERN.test(word));
-  const safeWords = secretKeywordIndex === -1 ? firstWords : firstWords.slice(0, secretKeywordIndex + 1);
-  return safeWords.map((word) => (hasDigit(word) ? word.slice(0, HASH_PREFIX_LENGTH) : word));
-}
-
-function hasDigit(token: string): boolean {
-  return /\d/.test(token);
-}
-
-/**
- * Returns whether the words are the name of one message type, followed by the first word of another. A client that
- * pipelines its requests sends several messages in one piece, and such a combination is not a type of its own.
- */
-function isPipelinedCombination(words: readonly string[], typeNames: readonly string[]): boolean {
-  return words.some((word, index) => {
-    const precedingWords = words.slice(0, index).join(' ');
-    return typeNames.includes(precedingWords) && typeNames.some((name) => name.split(' ')[0] === word);
-  });
-}
-
-/**
- * Returns a regular expression that matches the words in this order. Word boundaries make the expression harder to
- * read, so they are added only if they change which of the link's requests match.
- */
-function createMatchPattern(words: readonly string[], linkRequests: readonly RecordedRequest[]): string {
-  const simplePattern = words.join('.*');
-  const boundedWords = words.map((word) => {
-    // A word of this length may be the prefix of a hash, which does not end at a word boundary.
-    const endBoundary = word.length === HASH_PREFIX_LENGTH ? '' : '\\b';
-    return `\\b${word}${endBoundary}`;
-  });
-  const strictPattern = boundedWords.join('.*');
-
-  const areEquivalent = linkRequests.every(
-    ({ text }) => RegExp(simplePattern, 's').test(text) === RegExp(strictPattern, 's').test(text),
+  const selectedPoints = [messagePoints, writePoints].flatMap((points) =>
+    points.slice(0, MAX_START_UP_POINTS),
   );
-  return areEquivalent ? simplePattern : strictPattern;
+  return {
+    points: [...dependencyPoints, ...selectedPoints],
+    omittedCount: messagePoints.length + recording.fileCalls.length - selectedPoints.length,
+  };
+}
+
+function createMessagePoint({ sender, receiver, portRole }: Link, type: MessageType): FaultPoint {
+  const portSuffix = portRole === null ? '' : `:${portRole}`;
+  const portOption = portRole === null ? {} : { ports: [portRole] };
+  // An error response to the workload's own request would test only the workload.
+  const isHttp = 'http' in type.matcher && sender !== TEST_PROCESS;
+
+  return {
+    kind: 'message',
+    name: `${sender} → ${receiver}${portSuffix}: ${type.name}`,
+    victim: receiver,
+    aim: { from: sender, ...portOption, ...type.matcher },
+    traits: listTraits({ response: type.hasResponse, http: isHttp }),
+    ...(type.example === null ? {} : { example: type.example }),
+  };
+}
+
+/** Lists the links without the workload's HTTP requests. */
+function listProjectLinks(requests: readonly RecordedRequest[], layout: Layout): readonly Link[] {
+  // The body of a request may arrive separately from its head, so whole connections are left out.
+  const getConnectionKey = ({ from, to, connection }: RecordedRequest): string =>
+    `${from} ${to} ${connection}`;
+  const workloadConnections = new Set(requests.filter(isWorkloadHttpRequest).map(getConnectionKey));
+  const projectRequests = requests.filter((request) => !workloadConnections.has(getConnectionKey(request)));
+  return groupIntoLinks(projectRequests, layout);
+}
+
+/** Groups requests by their services and their port. Requests from containers that are not nodes are left out. */
+function groupIntoLinks(requests: readonly RecordedRequest[], { services }: Layout): readonly Link[] {
+  const findService = (nodeName: string): string | undefined => {
+    if (nodeName === TEST_PROCESS) return TEST_PROCESS;
+    return [...services.keys()].find((serviceName) => services.get(serviceName)?.includes(nodeName));
+  };
+  const knownRequests = requests.filter(({ from }) => findService(from) !== undefined);
+  const requestsByPair = Map.groupBy(
+    knownRequests,
+    ({ from, to }) => `${findService(from)} ${findService(to)}`,
+  );
+
+  return [...requestsByPair].flatMap(([pairKey, pairRequests]) => {
+    const [sender = '', receiver = ''] = pairKey.split(' ');
+    const requestsByRole = Map.groupBy(pairRequests, ({ role }) => role);
+    return Array.from(requestsByRole, ([role, linkRequests]) => ({
+      sender,
+      receiver,
+      portRole: requestsByRole.size > 1 ? role : null,
+      requests: linkRequests,
+    }));
+  });
+}
+
+function isWorkloadHttpRequest(request: RecordedRequest): boolean {
+  return request.from === TEST_PROCESS && isHttpRequest(request);
+}
+
+/** Lists the traits whose value is true. */
+function listTraits(conditions: Readonly<Partial<Record<PointTrait, boolean>>>): readonly PointTrait[] {
+  return POINT_TRAITS.filter((trait) => conditions[trait] === true);
 }

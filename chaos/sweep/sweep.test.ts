@@ -1,213 +1,313 @@
-/** The sweep against a model of a project, whose damage lasts until it is restarted. */
-import { createRecoveryChecker } from '../compose/timing-checkers.ts';
-import { staysUpChecker } from '../core/stays-up-checker.ts';
-import { CheckerCategories } from '../explore/checker-categories.ts';
-import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { callClaimsWorkload } from '../workloads/calls.ts';
-import { formatSweepReport } from './sweep-report.ts';
+/** The search of a sweep, against a model of a project. */
+import { createComposeTarget } from '../compose/compose-target.ts';
+import { readTargetDescription } from '../compose/target.ts';
+import { createMessagePoint, createSweepState, sweepModel, VARIANTS } from '../test/support/sweep-model.ts';
+import type { ProjectModel } from '../test/support/sweep-model.ts';
 import type { FaultPoint } from './points.ts';
-import { Sweep } from './sweep.ts';
-import type { TrialRunResult, SweepState, SweepLoopOptions } from './sweep.ts';
-import { getTrialKey, SweepVariants } from './trials.ts';
-import type { Trial } from './trials.ts';
+import { writeReproduction } from './reproduction-files.ts';
+import type { SweepFinding } from './state.ts';
+import { renderSweepReport } from './sweep-report.ts';
+import { getTrialKey } from './trials.ts';
 
-const variants = new SweepVariants(BUILT_IN_FAULTS);
-const POINTS = Array.from('abcdefghij', (name): FaultPoint => ({
-  kind: 'message',
-  name,
+const SOUND_PROJECT: ProjectModel = () => 'passed';
+const SERVICE_POINT: FaultPoint = {
+  kind: 'service',
+  name: 'db',
   victim: 'db',
   aim: {},
-}));
-
-/** @param since the keys of the trials since the project's start, this one last. @returns the checker that breaks */
-type Model = (since: readonly string[]) => string | null;
-
-it('plays each trial once on one project, and counts a point that never recurs as not reached', async () => {
-  const { sweep, played, starts, lines } = await swept(() => null);
-  expect([sweep.verdict, played.length, new Set(played).size, starts]).toEqual(['pass', 50, 50, 1]);
-  expect(lines.at(-1)).toBe(
-    '9 of 10 fault points passed all their trials. Trials: 45 passed, 5 inconclusive.',
-  );
-});
-
-it('confirms a finding alone, sets it against the most similar fault, and groups those that fail alike', async () => {
-  const { sweep, lines } = await swept((since) =>
-    /^lose-answer [cd]$/.test(since.at(-1) ?? '') ? 'no-duplicates' : null,
-  );
-  expect(sweep.verdict).toBe('fail');
-  expect(lines).toContain('The claim no-duplicates is violated when the response is lost [c].');
-  expect(lines).toContain('  Reproduced in 5 of 5 runs. When the request is lost instead, 0 of 5 runs fail.');
-  expect(lines).toContain('  Other trials with the same symptom: 1, such as lose-answer d');
-  expect(lines.at(-1)).toBe(
-    '7 of 10 fault points passed all their trials. Trials: 43 passed, 2 failed, 5 inconclusive.',
-  );
-});
-
-it('lets a reliable failure stand for an earlier one that came by chance', async () => {
-  let steps = 0;
-  const { lines } = await swept((since) => {
-    steps += 1;
-    return steps === 1 || since.at(-1) === 'half c' ? 'stays-up' : null;
-  });
-  expect(lines.filter((line) => /violated|Reproduced|same symptom/.test(line))).toEqual([
-    'The claim stays-up is violated when only half of the response arrives [c].',
-    expect.stringMatching(/^ {2}Reproduced in 5 of 5 runs/),
-    '  Other trials with the same symptom: 1, such as lose-answer a',
-  ]);
-});
-
-it('shrinks damage that builds up to the repetitions that it needs', async () => {
-  const leak: Model = (since) =>
-    since.filter((key) => /^lose [a-f]/.test(key)).length >= 5 ? 'recovery' : null;
-  const { state } = await swept(leak, { failFast: true });
-  expect(state.findings.map(({ steps }) => variants.describeTrials(steps))).toEqual([
-    'the request is lost [e], 5 times in a row',
-  ]);
-});
-
-it('makes a failure reliable that comes by chance, also if it shows only in the next trial', async () => {
-  // The harm of b shows in the next trial. On its own it fails only by chance, which ends after the shrinking.
-  let isLucky = true;
-  const reportProgress = (line: string): void => {
-    isLucky &&= !line.startsWith('repetition');
-  };
-  const late: Model = (since) =>
-    since.at(-2) === 'lose-answer b' || (isLucky && since.join() === 'lose-answer b') ? 'stays-up' : null;
-  const { lines } = await swept(late, { failFast: true, reportProgress });
-  expect(lines.join('\n')).toMatch(
-    /^The claim stays-up is violated when the response is lost \[b\], 3 times.*\n.*in 5 of 5 runs/m,
-  );
-});
-
-it('shrinks a failure that needs two different trials', async () => {
-  const both: Model = (since) =>
-    since.includes('lose-answer b') && since.at(-1) === 'lose d' ? 'stays-up' : null;
-  const { state } = await swept(both, { failFast: true });
-  expect(state.findings.map(({ steps }) => steps.map(getTrialKey))).toEqual([['lose-answer b', 'lose d']]);
-});
-
-it.each([
-  ['recovery', 'pass', /^The claim recovery was violated once when .*\[c\]/m],
-  ['calls-end', 'pass', /^The claim calls-end was violated once when .*\[c\]/m],
-  ['no-lost-items', 'fail', /^The claim no-lost-items is violated .*\n.*in 0 of 1 runs/m],
-])('reports a break of %s that never comes again, with the verdict %s', async (checker, verdict, said) => {
-  let steps = 0;
-  const { sweep, lines } = await swept(() => {
-    steps += 1;
-    return steps === 3 ? checker : null;
-  });
-  expect(sweep.verdict).toBe(verdict);
-  expect(lines.join('\n')).toMatch(said);
-});
-
-it('holds no trial whose run ended before its final checks', async () => {
-  const { played } = await swept((since) => (since.at(-1) === 'lose-answer c' ? 'recovery' : null));
-  expect(played.filter((key) => key === 'lose-answer a').length).toBeGreaterThan(1);
-});
-
-it('does not pass when its time is over, and goes on from its state', async () => {
-  let looks = 0;
-  const first = await swept(() => null, {
-    budgetMs: 2,
-    getElapsedMs: () => {
-      looks += 1;
-      return looks;
-    },
-  });
-  expect(first.sweep.verdict).toBe('inconclusive');
-  const second = await swept(() => null, {}, first.state);
-  expect(second.sweep.verdict).toBe('pass');
-  expect(first.played.length + second.played.length).toBe(50);
-});
-
-it('gives up if the lab keeps failing', async () => {
-  const { sweep } = await swept(() => null, {
-    runTrials: async () => ({ ...PASSED, verdict: 'error', hasRunAllChecks: false }),
-  });
-  expect(sweep.verdict).toBe('error');
-});
-
-const PASSED: TrialRunResult = {
-  verdict: 'pass',
-  failedCheckers: [],
-  outcomes: [],
-  suspectIndex: 0,
-  hasRunAllChecks: true,
-  reasons: [],
-  symptom: '',
-  firstLoggedError: null,
-  reportPath: '',
+  traits: ['first-replica', 'dependency'],
 };
 
-/** The point j never recurs. A missed recovery ends its run at once. */
-async function swept(model: Model, options: Partial<SweepLoopOptions> = {}, earlier?: SweepState) {
-  const state = earlier ?? {
-    version: 1,
-    target: 'shop',
-    seed: 1,
-    slowestMs: 0,
-    points: POINTS,
-    outcomes: {},
-    findings: [],
-    notes: [],
-  };
-  const played: string[] = [];
-  let since = [] as string[];
-  let starts = 0;
-  const runTrials = async (trials: readonly Trial[]): Promise<TrialRunResult> => {
-    starts += Number(since.length === 0);
-    const broken: (string | null)[] = [];
-    for (const key of trials.map(getTrialKey)) {
-      if (broken.includes('recovery')) break;
-      for (const list of [since, played]) list.push(key);
-      broken.push(model(since));
-    }
-    const outcomes = broken.map((_, i) => (trials[i]?.point.name === 'j' ? 'not reached' : 'held'));
-    const suspectIndex = broken.findIndex(Boolean);
-    const checker = broken[suspectIndex];
-    if (!checker) return { ...PASSED, outcomes };
-    since = [];
-    return {
-      ...PASSED,
-      verdict: 'fail',
-      failedCheckers: [checker],
-      outcomes,
-      suspectIndex,
-      hasRunAllChecks: checker !== 'recovery',
-      symptom: checker,
-    };
-  };
-  const nothing = (): undefined => undefined;
-  const fixed = {
-    isSelected: () => true,
-    repeats: 5,
-    failFast: false,
-    budgetMs: Infinity,
-    getElapsedMs: () => 0,
-  };
-  const discardProject = async (): Promise<unknown> => {
-    since = [];
-    return since;
-  };
-  const categories = new CheckerCategories([
-    createRecoveryChecker(null),
-    staysUpChecker,
-    ...callClaimsWorkload.createCheckers({ 'calls-end': 1 }),
-  ]);
-  const sweep = new Sweep(state, {
-    ...fixed,
-    categories,
-    variants,
-    runTrials,
-    discardProject,
-    saveState: nothing,
-    reportProgress: nothing,
-    ...options,
+describe('a sweep of a sound project', () => {
+  it('runs each trial once on one project, and says what it has not checked', async () => {
+    const { verdict, projects, text } = await sweepModel(SOUND_PROJECT);
+
+    expect([verdict, projects.executedKeys.length, projects.startCount]).toEqual(['pass', 30, 1]);
+    expect(text).toContain('30 trials at 5 fault points: 30 passed.');
+    expect(text).toMatch(/^Not checked:\n {2}lost or duplicated data, which goes unnoticed/m);
+    expect(text).toContain('faults of whole services, because the recording showed no place for them');
   });
-  await sweep.run();
-  const lines = formatSweepReport(
-    { state, variants, trials: sweep.trials, verdict: sweep.verdict, problems: [] },
-    () => [],
-  );
-  return { sweep, state, played, starts, lines };
+
+  it('runs as many trials at once as it has jobs', async () => {
+    const { verdict, projects } = await sweepModel(SOUND_PROJECT, { jobs: 3 });
+
+    expect([verdict, projects.executedKeys.length, projects.maxConcurrentRuns]).toEqual(['pass', 30, 3]);
+  });
+
+  it('shows each kind of error next to the trial during which it first occurred', async () => {
+    const { text } = await sweepModel(SOUND_PROJECT);
+
+    expect(text.match(/.*error of half/g)).toEqual([
+      '  when only half of the response arrives [a]: use: error of half',
+    ]);
+  });
+
+  it('records the starts after the short trials, and runs the long trials last', async () => {
+    const state = { ...createSweepState([SERVICE_POINT]), unrecordedServices: ['api'] };
+    const point: FaultPoint = {
+      kind: 'start-up',
+      name: 'api',
+      victim: 'api',
+      aim: {},
+      traits: ['late-dependency'],
+    };
+    const recordStartUp = async () => ({ points: [point], omittedCount: 0 });
+
+    const { verdict, projects } = await sweepModel(SOUND_PROJECT, { state, recordStartUp });
+
+    expect(verdict).toBe('pass');
+    expect(projects.executedKeys.slice(-3)).toEqual(['freeze db', 'late api', 'long-outage db']);
+  });
+
+  it('does not pass if a start could not be recorded', async () => {
+    const state = { ...createSweepState(), unrecordedServices: ['api'] };
+
+    const { verdict, text } = await sweepModel(SOUND_PROJECT, {
+      state,
+      recordStartUp: async () => 'no engine',
+    });
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toContain('The first start of api could not be recorded: no engine');
+  });
+});
+
+describe('a point that is not reached', () => {
+  const neverReachesE: ProjectModel = (history) =>
+    history.at(-1)?.endsWith(' e') ? 'not reached' : 'passed';
+
+  it('is tried again on empty volumes, where its bug is found', async () => {
+    const crashesInFirstSeconds: ProjectModel = (history, request) => {
+      if (history.at(-1)?.endsWith(' e') !== true) return 'passed';
+      return request.project === 'empty' && history.length === 1 ? 'stays-up' : 'not reached';
+    };
+
+    const { verdict, text } = await sweepModel(crashesInFirstSeconds, { failFast: true });
+
+    expect(verdict).toBe('fail');
+    expect(text).toMatch(/^Crash: .* when the response is lost \[e\]\.\n {2}Reproduced in 5 of 5 runs/m);
+  });
+
+  it('makes the verdict inconclusive, and the report says what to do', async () => {
+    const { verdict, text } = await sweepModel(neverReachesE);
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toMatch(/\[e\] was not reached, even on a new project.* --accept-unreached "e"/);
+  });
+
+  it('is listed as not checked if the user has accepted it', async () => {
+    const { verdict, text } = await sweepModel(neverReachesE, { acceptedPoints: ['e'] });
+
+    expect(verdict).toBe('pass');
+    expect(text).toContain('[e], which was not reached, as you have accepted');
+  });
+
+  it('differs from a reached point at which the client does not reconnect', async () => {
+    const { verdict, text } = await sweepModel((history) =>
+      history.at(-1) === 'reconnect a' ? 'not reached' : 'passed',
+    );
+
+    expect(verdict).toBe('pass');
+    expect(text).toContain('1 trials (reconnect), because the client did not open a new connection at once');
+  });
+});
+
+describe('a failure', () => {
+  it('is reported before it is confirmed, compared with the most similar fault, and merged with its like', async () => {
+    const { verdict, text, progressLines } = await sweepModel(
+      failAt(/^lose-response [cd]$/, 'no-duplicates'),
+    );
+
+    expect(verdict).toBe('fail');
+    expect(progressLines[0]).toMatch(/^found, and not confirmed yet: Duplicate item/);
+    expect(text).toContain(
+      [
+        'Duplicate item: a call takes effect twice when the response is lost [c].',
+        '  Reproduced in 5 of 5 runs. When the request is lost instead, 0 of 5 trials fail.',
+        '  The same happens when the response is lost [d].',
+      ].join('\n'),
+    );
+    expect(text).toContain('30 trials at 5 fault points: 28 passed, 2 failed.');
+  });
+
+  it('is blamed on the suspect that fails alone, even if another was more likely', async () => {
+    // The damage of b shows in the next trial, or at the end of the run.
+    const showsLate: ProjectModel = (history, { trials }) =>
+      history.at(trials.length === 1 ? -1 : -2) === 'lose-response b' ? 'no-lost-items' : 'passed';
+
+    const { state } = await sweepModel(showsLate, { failFast: true });
+
+    expect(listSteps(state.findings)).toEqual([['lose-response b']]);
+    expect(state.outcomes['lose-response c']).toEqual({ status: 'passed' });
+  });
+
+  it('keeps the results of the process faults before it', async () => {
+    const state = createSweepState([SERVICE_POINT]);
+
+    const { text } = await sweepModel(failAt(/^stop /, 'recovery'), { state, failFast: true });
+
+    expect(text).toContain('6 trials at 1 fault points: 3 passed, 1 failed, 2 not run.');
+  });
+
+  it('is shrunk to the repetitions that it needs if its damage builds up', async () => {
+    const leaks: ProjectModel = (history) =>
+      history.filter((key) => key.startsWith('lose ')).length >= 5 ? 'recovery' : 'passed';
+
+    const { state } = await sweepModel(leaks, { failFast: true });
+
+    expect(listSteps(state.findings)).toEqual([Array.from({ length: 5 }, () => 'lose e')]);
+  });
+
+  it('is shrunk to two different trials if it needs both', async () => {
+    const needsBoth: ProjectModel = (history) =>
+      history.includes('lose-response b') && history.at(-1) === 'lose d' ? 'stays-up' : 'passed';
+
+    const { state } = await sweepModel(needsBoth, { failFast: true });
+
+    expect(listSteps(state.findings)).toEqual([['lose-response b', 'lose d']]);
+  });
+
+  it.each([
+    ['recovery', 'pass', /^This exceeded a time limit once, but passed every attempt/m],
+    ['calls-end', 'pass', /^This exceeded a time limit once, but passed every attempt/m],
+    ['no-lost-items', 'fail', /^Lost item.*\n {2}It happened once, and did not happen again/m],
+  ])('of %s that never recurs leads to the verdict %s', async (checker, expectedVerdict, explanation) => {
+    const { verdict, text } = await sweepModel(failOnce(checker, 'passed'));
+
+    expect(verdict).toBe(expectedVerdict);
+    expect(text).toMatch(explanation);
+  });
+
+  it.each(['undecided', 'not reached'])('is not dismissed by confirmations that are %s', async (status) => {
+    const { verdict, text } = await sweepModel(failOnce('recovery', status));
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toMatch(
+      /This is only a suspicion\. It happened once, and an attempt to reproduce it was inconclusive/,
+    );
+  });
+
+  it('of a time limit is no bug if it recurs in only one of many runs', async () => {
+    let failureCount = 0;
+    const failsTwice: ProjectModel = (history) => {
+      if (history.at(-1) !== 'lose-response a' || failureCount === 2) return 'passed';
+      failureCount += 1;
+      return 'recovery';
+    };
+
+    const { verdict, text } = await sweepModel(failsTwice);
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toContain('This is only a suspicion. Reproduced in 1 of 5 runs.');
+  });
+
+  it('counts although it appears only after its run has passed', async () => {
+    const state = createSweepState([createMessagePoint('a')]);
+    const trial = { point: createMessagePoint('a'), variant: 'lose' };
+    const evidence = { checker: 'stays-up', symptom: 'late', subject: 'api', details: [], report: '' };
+    const { sweep } = await sweepModel(SOUND_PROJECT, { state });
+
+    sweep.reportLateFailure({ evidence, failedCheckers: ['stays-up'], suspects: [trial], history: [trial] });
+    await sweep.run();
+
+    expect(state.findings).toHaveLength(1);
+    expect(state.outcomes['lose a']?.status).toBe('inconclusive');
+  });
+});
+
+describe('a sweep that ends early', () => {
+  it('leaves time for a confirmation, does not pass, and goes on from its state', async () => {
+    const first = await sweepModel(SOUND_PROJECT, { budgetMs: 20_000 });
+    const second = await sweepModel(SOUND_PROJECT, { state: first.state });
+
+    expect([first.verdict, second.verdict]).toEqual(['inconclusive', 'pass']);
+    expect(first.projects.executedKeys.length).toBeLessThanOrEqual(14);
+    expect(first.projects.executedKeys.length + second.projects.executedKeys.length).toBe(30);
+  });
+
+  it('reports a failure whose confirmation was cut off, and confirms it when it is resumed', async () => {
+    const failsAtC = failAt(/^lose-response c$/, 'recovery');
+    const isCutOff: ProjectModel = (history, request) => {
+      if (request.isConfirmation === true) throw new Error('the time is over');
+      return failsAtC(history, request);
+    };
+
+    const first = await sweepModel(isCutOff);
+    expect(first.error).toEqual(new Error('the time is over'));
+    expect(first.verdict).toBe('inconclusive');
+    expect(first.text).toContain('It happened once, and the sweep ended before it could be reproduced.');
+    expect(first.text).toContain('3 suspected');
+
+    const second = await sweepModel(failsAtC, { state: first.state });
+    expect(second.verdict).toBe('fail');
+    expect(listSteps(second.state.findings)).toEqual([['lose-response c']]);
+  });
+
+  it('shows a bug as a failure on its page although it was interrupted', async () => {
+    const { report } = await sweepModel(failAt(/^lose a$/, 'stays-up'));
+
+    expect(renderSweepReport({ ...report, verdict: 'interrupted' }, '.')).toContain('class="verdict v-fail"');
+  });
+
+  it('gives up if its runs keep ending without a result', async () => {
+    const { sweep, verdict, text } = await sweepModel(() => 'undecided');
+
+    expect([sweep.hasGivenUp, verdict]).toEqual([true, 'inconclusive']);
+    expect(text).toContain('its runs keep ending without a result: a call never succeeded: 401');
+  });
+});
+
+describe('a test for a finding', () => {
+  it.each([
+    [
+      'is offered if its steps have failed on empty volumes',
+      failAt(/^lose a$/, 'stays-up'),
+      /^steps: .*lose: 'request'/,
+    ],
+    [
+      'is not offered if the failure never recurred',
+      failOnce('no-duplicates', 'passed'),
+      /^No test was written/,
+    ],
+  ])('%s', async (_behaviour, model, expectedLine) => {
+    const fields = {
+      name: 'a',
+      compose: ['c.yml'],
+      services: { db: { ports: { sql: 1 } } },
+      clients: { port: 'sql' },
+      command: 'true',
+    };
+    const target = createComposeTarget(await readTargetDescription('t.yml', JSON.stringify(fields)));
+    const runner = {
+      toScenario: (trials: SweepFinding['history']) => ({
+        steps: trials.map((trial) => VARIANTS.toStep(trial, 0)),
+        commonFields: {},
+      }),
+    };
+    const { state } = await sweepModel(model);
+
+    const lines = state.findings.flatMap((finding) =>
+      writeReproduction(finding, runner, VARIANTS, { target, nodes: null, outputDirectory: null }),
+    );
+
+    expect(lines).toEqual([expect.stringMatching(expectedLine)]);
+  });
+});
+
+function failAt(keyPattern: RegExp, checker: string): ProjectModel {
+  return (history) => (keyPattern.test(history.at(-1) ?? '') ? checker : 'passed');
+}
+
+/** Fails the third trial of the sweep. Each confirmation then ends with the given status. */
+function failOnce(checker: string, confirmationStatus: string): ProjectModel {
+  let trialCount = 0;
+  return (_history, request) => {
+    trialCount += 1;
+    if (request.isConfirmation === true) return confirmationStatus;
+    return trialCount === 3 ? checker : 'passed';
+  };
+}
+
+function listSteps(findings: readonly SweepFinding[]): readonly (readonly string[] | undefined)[] {
+  return findings.map((finding) => finding.reproduction?.steps.map(getTrialKey));
 }

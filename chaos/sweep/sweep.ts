@@ -1,96 +1,23 @@
 /**
  * The search loop of a sweep, which looks for bugs in a project (the system under test). A trial injects one fault at
- * one fault point, such as one type of message. The loop runs each trial once. To save time, a batch of trials shares
- * one run. At the end of the run, checkers test the project's claims, and their result counts for the whole batch.
+ * one fault point, such as one type of message. The loop gives each trial an outcome, and runs several trials side by
+ * side on separate copies of the project.
  *
- * If a checker fails, the trial during which the first violation happened is the suspect. The loop tries to reproduce
- * the failure on a freshly started project, records a finding, and runs the trials after the suspect again. Failures
- * have the same "cause" if their faults hit the same service and their symptoms are equal.
- *
- * The stored outcome `held` means that a trial passed, and `broke` means that it failed.
+ * A trial passes only together with its run, at whose end all checks take place. Trials that disturb single messages
+ * are short, so several of them share a run. Any other trial has a run of its own, so that its failure cannot cost the
+ * results of other trials. A failure is reported at once, and is then confirmed by ./confirmation.ts.
  */
-import { z } from 'zod';
-import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
-import {
-  FailureReproducer,
-  MIN_RELIABLE_FAILURE_RATE,
-  computeFailureRate,
-} from '../core/search/reproducer.ts';
-import type { Failure, AttemptOutcome } from '../core/search/reproducer.ts';
-import { FaultPoint } from './points.ts';
-import { getTrialKey, Trial } from './trials.ts';
-import type { SweepVariants } from './trials.ts';
-
-/** The result of one run with one or more trials. */
-export interface TrialRunResult extends AttemptOutcome {
-  /** One outcome for each trial that the run has begun. If a checker has failed, the outcomes are provisional. */
-  readonly outcomes: readonly ('held' | 'not reached' | 'unsupported')[];
-  /** The index of the trial during which the first violation happened. */
-  readonly suspectIndex: number;
-  /** Whether the run got far enough for all of its checkers, including those that need the final data. */
-  readonly hasRunAllChecks: boolean;
-  /** A description of the failure, followed by its first counterexample. */
-  readonly reasons: readonly string[];
-  /** A text that is equal for failures that look the same. */
-  readonly symptom: string;
-  /** The first error that a node logged after the fault and never before it, or null if there is none. */
-  readonly firstLoggedError: string | null;
-  /** The path of the run's HTML report. */
-  readonly reportPath: string;
-}
-
-/** A sequence of trials that has made a checker fail, together with the run in which that happened. */
-type TrialFailure = Failure<Trial, TrialRunResult>;
-
-/** `not reached` means that the fault had no verifiable effect, or that its run was inconclusive. */
-const TrialOutcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
-export type TrialOutcome = z.infer<typeof TrialOutcome>;
-
-/** For example, `{ failed: 3, of: 5 }` means that three of five runs failed. */
-const FailureCount = z.strictObject({ failed: z.int(), of: z.int() });
-
-const SweepFinding = z.strictObject({
-  checker: z.string(),
-  /** The shortest known sequence of trials that makes the checker fail. */
-  steps: z.array(Trial).readonly(),
-  seed: z.int(),
-  /** How often the failure occurred again when the steps were repeated. */
-  repeated: FailureCount,
-  /**
-   * The result of the control runs, which repeat the steps with a slightly different fault. `says` describes that
-   * fault. The field is null if there is no such fault, or if a control run did not pass.
-   */
-  contrast: FailureCount.extend({ says: z.string() }).nullable(),
-  /** The affected service and the symptom. Findings with the same cause are merged. */
-  cause: z.string(),
-  /** The keys of the other trials that failed with the same cause. */
-  alike: z.array(z.string()),
-  reasons: z.array(z.string()).readonly(),
-  /** The first new error in a node's log, or null if there is none. */
-  logged: z.string().nullable(),
-  /** The path of the failed run's HTML report. */
-  report: z.string(),
-  /** The time from the start of the sweep to the first failure. */
-  foundAtMs: z.number(),
-});
-export type SweepFinding = z.infer<typeof SweepFinding>;
-
-/** The content of sweep.json, which is everything that is needed to resume a sweep. */
-export const SweepState = z.strictObject({
-  version: z.literal(1),
-  target: z.string(),
-  seed: z.int(),
-  /** The duration of the slowest call in the fault-free run. */
-  slowestMs: z.number(),
-  points: z.array(FaultPoint).readonly(),
-  /** The outcomes so far, keyed by `getTrialKey`. */
-  outcomes: z.record(z.string(), TrialOutcome),
-  findings: z.array(SweepFinding),
-  /** Remarks for the report, such as points that were left out and failures that could not be reproduced. */
-  notes: z.array(z.string()),
-});
-export type SweepState = z.infer<typeof SweepState>;
+import { toMessagePattern } from '../core/run/diagnosis.ts';
+import { Confirmation } from './confirmation.ts';
+import { formatFindingHeadline } from './finding-text.ts';
+import { estimateConfirmationMs, estimateTrialMs } from './limits.ts';
+import type { PointSelection } from './points.ts';
+import { isBug } from './state.ts';
+import type { SweepFinding, SweepState, TrialOutcome } from './state.ts';
+import type { RunFailure, TrialExecutor, TrialResult, TrialRunResult } from './trial-run.ts';
+import { getTrialKey } from './trials.ts';
+import type { SweepVariants, Trial } from './trials.ts';
 
 export interface SweepLoopOptions {
   /** Returns whether this sweep should run the trial. A sweep may be limited to one shard of all trials. */
@@ -103,359 +30,469 @@ export interface SweepLoopOptions {
   readonly repeats: number;
   /** Whether the sweep stops at its first new finding. */
   readonly failFast: boolean;
-  /** No new batch begins after this much time has elapsed, but a failure is still examined. */
+  /** How many runs take place at once. */
+  readonly jobs: number;
+  /** How long the sweep may take. The loop begins only trials that leave time for a confirmation. */
   readonly budgetMs: number;
   /** Returns the time since the start of the sweep. */
   readonly getElapsedMs: () => number;
-  /** Executes the trials in one run, and throws if the sweep is interrupted. A failed run's project is not reused. */
-  readonly runTrials: (trials: readonly Trial[], seed: number) => Promise<TrialRunResult>;
-  /** Removes the running project, so that the next run starts a fresh one. */
-  readonly discardProject: () => Promise<unknown>;
+  readonly runTrials: TrialExecutor;
+  /**
+   * Records the first start of a service, and returns its fault points, or why the recording failed. It is null if the
+   * sweep leaves out the start-up.
+   */
+  readonly recordStartUp: ((serviceName: string) => Promise<PointSelection | string>) | null;
+  /** Makes all runs reject that are in progress or waiting. */
+  readonly cancelRuns: () => void;
   /** Called whenever the state has changed. */
   readonly saveState: () => void;
   readonly reportProgress: (line: string) => void;
 }
 
-/** The limits for the number of trials in one run. Larger batches are faster, but a failure wastes more trials. */
-const MIN_BATCH_SIZE = 4;
-const MAX_BATCH_SIZE = 32;
-const INITIAL_BATCH_SIZE = MAX_BATCH_SIZE / 2;
-/**
- * How often a trial is repeated within one run to reveal damage that accumulates, such as leaked connections. Twelve
- * leaks exhaust a typical pool of ten connections.
- */
-const MAX_REPETITIONS = 12;
-/** A sequence of repetitions is never shortened below this length, because an early failure may have been chance. */
-const MIN_REPETITIONS = 3;
-/**
- * If a finding reproduces unreliably, this many more failures with the same cause are examined, in case one of them
- * reproduces better.
- */
-const MAX_REEXAMINATIONS = 2;
-/** The sweep gives up after this many runs without a usable result. */
-const MAX_RUN_ERRORS = 3;
+type Task = () => Promise<void>;
+
+/** The number of trials in one run. Larger batches are faster, but a failure has more suspects. */
+const MAX_BATCH_SIZE = 12;
+/** How often a trial runs alone, or a start is recorded, before the sweep accepts that this decides nothing. */
+const MAX_ATTEMPTS = 2;
+/** The sweep gives up after this many runs in a row that have decided nothing. */
+const MAX_CONSECUTIVE_PROBLEMS = 12;
+/** The time for confirmations is at most this share of the budget, so that a short sweep still runs trials. */
+const MAX_RESERVED_SHARE = 0.3;
+const MAX_CALL_ERRORS = 40;
 /** Seeds are unsigned 32-bit integers. */
 const SEED_MODULUS = 2 ** 32;
 
 export class Sweep {
-  /** For each run that ended without a usable result, the reason. */
-  readonly errors: string[] = [];
-  /** All selected trials, including those that already have an outcome. */
-  readonly trials: readonly Trial[];
+  /** The reasons why the sweep could not do some of its work. */
+  readonly problems: string[] = [];
   readonly #state: SweepState;
   readonly #options: SweepLoopOptions;
-  readonly #reproducer: FailureReproducer<Trial, TrialRunResult>;
+  /** The keys of the trials that are running, or that are suspects of a failure which is being confirmed. */
+  readonly #busyKeys = new Set<string>();
+  /** The keys of the trials that must not share a run, because their shared run has decided nothing about them. */
+  readonly #isolatedKeys = new Set<string>();
+  /** The names of the points that were not reached on a project that had been running for a while. */
+  readonly #earlyPointNames = new Set<string>();
+  /** The keys of the trials that have missed their point once, although other trials have reached that point. */
+  readonly #unluckyKeys = new Set<string>();
+  /** For each trial's key, and for each service whose start is recorded, the attempts that have decided nothing. */
+  readonly #attemptCounts = new Map<string, number>();
+  readonly #recordingServices = new Set<string>();
+  /** The confirmation of each finding, while it is in progress. */
+  readonly #confirmations = new Map<SweepFinding, Promise<void>>();
+  readonly #runningTasks = new Set<Promise<void>>();
+  readonly #taskErrors: unknown[] = [];
+  #consecutiveProblemCount = 0;
+  #lastFindingSeed: number;
+
+  #isStopped = false;
 
   /** @param state The sweep records its outcomes, findings and notes by modifying this object. */
   constructor(state: SweepState, options: SweepLoopOptions) {
     this.#state = state;
     this.#options = options;
-    this.#reproducer = new FailureReproducer({
-      repeats: options.repeats,
-      reportProgress: options.reportProgress,
-      describe: (trials) => this.#describeTrials(trials),
-      runAttempt: (trials, seed) => this.#runOnFreshProject(trials, seed),
-    });
-    this.trials = options.variants.createTrials(state.points).filter(options.isSelected);
+    this.#lastFindingSeed = state.findings.at(-1)?.seed ?? state.seed;
   }
 
-  /** A sweep without findings passes only if all trials were run, and at least half of them passed. */
-  get verdict(): Verdict {
-    if (this.#state.findings.length > 0) return 'fail';
-    if (this.errors.length >= MAX_RUN_ERRORS) return 'error';
-
-    const passedTrials = this.trials.filter((trial) => this.#state.outcomes[getTrialKey(trial)] === 'held');
-    const haveEnoughPassed = passedTrials.length > 0 && passedTrials.length >= this.trials.length / 2;
-    return this.pendingTrials.length === 0 && haveEnoughPassed ? 'pass' : 'inconclusive';
+  /** All selected trials, including those that already have an outcome. The most promising come first. */
+  get trials(): readonly Trial[] {
+    return this.#options.variants.createTrials(this.#state.points).filter(this.#options.isSelected);
   }
 
   /** The selected trials that have no outcome yet. */
   get pendingTrials(): readonly Trial[] {
-    return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, getTrialKey(trial)));
+    return this.trials.filter((trial) => this.#getOutcome(trial) === undefined);
   }
 
-  /** Runs batches until all trials have an outcome, the time is up, or too many runs have ended with an error. */
-  async run(): Promise<void> {
-    const options = this.#options;
-    const { findings, seed } = this.#state;
-    const initialFindingCount = findings.length;
-    let batchSize = INITIAL_BATCH_SIZE;
-    let totalRunMs = 0;
-    let executedTrialCount = 0;
+  /** The services whose first start this sweep has yet to record. */
+  get unrecordedServices(): readonly string[] {
+    return this.#options.recordStartUp === null ? [] : this.#state.unrecordedServices;
+  }
 
-    while (
-      this.pendingTrials.length > 0 &&
-      options.getElapsedMs() < options.budgetMs &&
-      this.errors.length < MAX_RUN_ERRORS
-    ) {
-      if (options.failFast && findings.length > initialFindingCount) return;
+  /** Whether anything is left that a resumed sweep would do. */
+  get hasWorkLeft(): boolean {
+    const hasOpenFinding = this.#state.findings.some((finding) => !finding.isExamined);
+    return hasOpenFinding || this.pendingTrials.length > 0 || this.unrecordedServices.length > 0;
+  }
 
-      const batch = this.pendingTrials.slice(0, batchSize);
-      const startedAtMs = options.getElapsedMs();
-      const result = await options.runTrials(batch, seed);
-      totalRunMs += options.getElapsedMs() - startedAtMs;
-      executedTrialCount += result.outcomes.length;
+  /** Whether a failure is being confirmed. */
+  get isConfirming(): boolean {
+    return this.#confirmations.size > 0;
+  }
 
-      const hasFailed = result.failedCheckers.length > 0;
-      const isUsable = result.outcomes.length > 0 && (hasFailed || result.hasRunAllChecks);
-      if (!isUsable) {
-        this.errors.push(result.reasons[0] ?? result.verdict);
-        continue;
-      }
+  /** Whether the sweep has stopped because its runs kept ending without a result. */
+  get hasGivenUp(): boolean {
+    return this.#consecutiveProblemCount >= MAX_CONSECUTIVE_PROBLEMS;
+  }
 
-      this.#recordFinalOutcomes(batch, result);
-      options.saveState();
-      if (hasFailed) await this.#examineFailure(batch.slice(0, result.outcomes.length), result);
-      options.saveState();
-
-      // After a failure, the next batch has as many trials as preceded the suspect. Otherwise the size doubles.
-      batchSize = hasFailed
-        ? Math.max(MIN_BATCH_SIZE, result.suspectIndex)
-        : Math.min(MAX_BATCH_SIZE, 2 * batchSize);
-      this.#reportBatchProgress(totalRunMs, executedTrialCount);
-    }
+  /** Estimates how long the pending trials will take if they all pass. */
+  estimateRemainingMs(): number {
+    const trialsMs = this.#estimateRunMs(this.pendingTrials);
+    const recordingsMs = this.unrecordedServices.length * this.#state.profile.startMs;
+    return (trialsMs + recordingsMs) / this.#options.jobs;
   }
 
   /**
-   * Records the outcomes that need no further examination. After a failure, those are the outcomes of the trials before
-   * the suspect, and only if all checkers were able to run.
+   * Works until all trials have an outcome, the time is up, or the sweep gives up.
+   *
+   * @throws The first error with which a run has rejected, once all other runs have ended.
    */
-  #recordFinalOutcomes(batch: readonly Trial[], result: TrialRunResult): void {
-    let finalOutcomes = result.outcomes;
-    if (result.failedCheckers.length > 0)
-      finalOutcomes = result.hasRunAllChecks ? result.outcomes.slice(0, result.suspectIndex) : [];
+  async run(): Promise<void> {
+    const openFindings = this.#state.findings.filter((finding) => !finding.isExamined);
+    for (const finding of openFindings) this.#startTask(() => this.#confirm(finding));
 
-    for (const [index, outcome] of finalOutcomes.entries()) this.#setOutcome(batch[index] as Trial, outcome);
+    for (;;) {
+      while (this.#runningTasks.size < this.#options.jobs) {
+        const task = this.#takeNextTask();
+        if (task === null) break;
+        this.#startTask(task);
+      }
+      if (this.#runningTasks.size === 0) break;
+      await Promise.race(this.#runningTasks);
+    }
+    if (this.#taskErrors.length > 0) throw this.#taskErrors[0];
+  }
+
+  /** Examines a failure that has appeared after its run had passed, such as a late crash. */
+  reportLateFailure(failure: RunFailure): void {
+    for (const suspect of failure.suspects) delete this.#state.outcomes[getTrialKey(suspect)];
+    this.#startTask(() => this.#handleFailure(failure));
+  }
+
+  #startTask(task: Task): void {
+    const handleError = (error: unknown): void => {
+      // The rejections that follow a cancellation are its intended effect.
+      if (!this.#isStopped) this.#taskErrors.push(error);
+      this.#stop();
+    };
+    const runningTask = task()
+      .catch(handleError)
+      .finally(() => {
+        this.#runningTasks.delete(runningTask);
+        this.#options.saveState();
+      });
+    this.#runningTasks.add(runningTask);
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#options.cancelRuns();
+  }
+
+  /** Returns the most promising work that fits into the remaining time, or null if there is none at the moment. */
+  #takeNextTask(): Task | null {
+    const { failFast, variants } = this.#options;
+    const isWaitingForConfirmation = failFast && this.isConfirming;
+    if (this.#isStopped || this.hasGivenUp || isWaitingForConfirmation) return null;
+
+    const trials = this.pendingTrials.filter(
+      (trial) => !this.#busyKeys.has(getTrialKey(trial)) && this.#hasTimeFor(this.#estimateRunMs([trial])),
+    );
+    const [nextTrial] = trials;
+
+    // The starts are recorded after the short trials, so that their points exist before the long trials begin.
+    const serviceName = this.unrecordedServices.find(
+      (name) => !this.#recordingServices.has(name) && this.#hasAttemptsLeft(name),
+    );
+    const areShortTrialsDone =
+      nextTrial === undefined ||
+      nextTrial.point.kind === 'start-up' ||
+      variants.getVariant(nextTrial).isLong === true;
+    if (serviceName !== undefined && areShortTrialsDone && this.#hasTimeFor(2 * this.#state.profile.startMs))
+      return () => this.#recordStartUp(serviceName);
+
+    if (nextTrial === undefined) return null;
+    const batch = this.#canShareRun(nextTrial) ? this.#fillBatch(trials) : [nextTrial];
+    return () => this.#runBatch(batch);
+  }
+
+  /** Selects the first trials that can share a run. A few trials are spread over all jobs, which ends them sooner. */
+  #fillBatch(trials: readonly Trial[]): readonly Trial[] {
+    const candidates = trials.filter((trial) => this.#canShareRun(trial));
+    const freeJobCount = this.#options.jobs - this.#runningTasks.size;
+    const batch = candidates.slice(0, Math.min(MAX_BATCH_SIZE, Math.ceil(candidates.length / freeJobCount)));
+    while (batch.length > 1 && !this.#hasTimeFor(this.#estimateRunMs(batch))) batch.pop();
+    return batch;
+  }
+
+  #canShareRun(trial: Trial): boolean {
+    if (this.#isolatedKeys.has(getTrialKey(trial)) || this.#needsEmptyProject(trial)) return false;
+    if (this.#options.variants.getVariant(trial).isLong === true) return false;
+    // If every run needs a new project, a run for each trial would spend most of its time on starts.
+    return trial.point.kind === 'message' || this.#state.profile.needsNewProjects;
+  }
+
+  #needsEmptyProject(trial: Trial): boolean {
+    const { kind, name } = trial.point;
+    return (
+      kind === 'start-up' || this.#earlyPointNames.has(name) || this.#unluckyKeys.has(getTrialKey(trial))
+    );
+  }
+
+  #hasTimeFor(durationMs: number): boolean {
+    const { budgetMs, getElapsedMs } = this.#options;
+    const reservedMs = Math.min(estimateConfirmationMs(this.#state.profile), MAX_RESERVED_SHARE * budgetMs);
+    return getElapsedMs() + durationMs + reservedMs <= budgetMs;
+  }
+
+  #estimateRunMs(trials: readonly Trial[]): number {
+    const durations = trials.map((trial) =>
+      estimateTrialMs(this.#options.variants.getVariant(trial), this.#state.profile),
+    );
+    return durations.reduce((totalMs, durationMs) => totalMs + durationMs, 0);
+  }
+
+  async #recordStartUp(serviceName: string): Promise<void> {
+    const state = this.#state;
+    this.#recordingServices.add(serviceName);
+    const recording = await this.#options.recordStartUp?.(serviceName);
+    this.#recordingServices.delete(serviceName);
+    if (recording === undefined) return;
+
+    if (typeof recording === 'string') {
+      this.#countAttempt(serviceName);
+      if (!this.#hasAttemptsLeft(serviceName))
+        this.problems.push(`The first start of ${serviceName} could not be recorded: ${recording}`);
+      return;
+    }
+
+    state.points.push(...recording.points);
+    state.unrecordedServices = state.unrecordedServices.filter((name) => name !== serviceName);
+    if (recording.omittedCount > 0)
+      state.omissions.push(
+        `${recording.omittedCount} further messages and writes during the start of ${serviceName}`,
+      );
+  }
+
+  async #runBatch(batch: readonly Trial[]): Promise<void> {
+    const project = batch.some((trial) => this.#needsEmptyProject(trial)) ? 'empty' : 'any';
+    const result = await this.#whileBusy(batch, () =>
+      this.#options.runTrials({ trials: batch, seed: this.#state.seed, project }),
+    );
+
+    this.#consecutiveProblemCount = result.problem === null ? 0 : this.#consecutiveProblemCount + 1;
+    if (result.problem !== null) {
+      this.#handleProblem(batch, result);
+      return;
+    }
+
+    for (const [index, trialResult] of result.trialResults.entries())
+      this.#recordTrialResult(batch[index] as Trial, trialResult, { hadEmptyProject: project === 'empty' });
+    if (result.failure !== null) await this.#handleFailure(result.failure);
+  }
+
+  /** Keeps other tasks from taking the trials until the work has ended. */
+  async #whileBusy<T>(trials: readonly Trial[], work: () => Promise<T>): Promise<T> {
+    const keys = trials.map(getTrialKey);
+    for (const key of keys) this.#busyKeys.add(key);
+    try {
+      return await work();
+    } finally {
+      for (const key of keys) this.#busyKeys.delete(key);
+    }
+  }
+
+  /** Handles a run that has decided nothing. Its trials run again, one by one. */
+  #handleProblem(batch: readonly Trial[], { problem }: TrialRunResult): void {
+    const reason = problem ?? '';
+    if (this.hasGivenUp && this.problems.length === 0)
+      this.problems.push(`The sweep has given up, because its runs keep ending without a result: ${reason}`);
+
+    for (const trial of batch) this.#isolatedKeys.add(getTrialKey(trial));
+    const [trial] = batch;
+    if (trial === undefined || batch.length > 1) return;
+
+    const key = getTrialKey(trial);
+    this.#options.reportProgress(`nothing could be decided when ${this.#describe(trial)}: ${reason}`);
+    this.#countAttempt(key);
+    if (!this.#hasAttemptsLeft(key)) this.#setOutcome(trial, { status: 'inconclusive', reason });
+  }
+
+  #recordTrialResult(
+    trial: Trial,
+    { outcome, callErrors }: TrialResult,
+    run: { readonly hadEmptyProject: boolean },
+  ): void {
+    for (const text of callErrors) this.#recordCallError(trial, text);
+    if (outcome.status !== 'not reached') {
+      if (!run.hadEmptyProject) this.#earlyPointNames.delete(trial.point.name);
+      this.#setOutcome(trial, outcome);
+      return;
+    }
+
+    const pointTrials = this.trials.filter(({ point }) => point.name === trial.point.name);
+    const countStatus = (...statuses: readonly TrialOutcome['status'][]): number =>
+      pointTrials.filter((other) => statuses.some((status) => status === this.#getOutcome(other)?.status))
+        .length;
+    const wasPointReached = countStatus('passed', 'failed') > 0;
+
+    const { inapplicableReason } = this.#options.variants.getVariant(trial);
+    if (inapplicableReason !== undefined && wasPointReached) {
+      this.#setOutcome(trial, { status: 'inapplicable', reason: inapplicableReason });
+    } else if (!run.hadEmptyProject) {
+      // The trial stays pending. Its message or call may occur only in the first seconds of a project.
+      this.#unluckyKeys.add(getTrialKey(trial));
+      if (!wasPointReached && inapplicableReason === undefined) this.#earlyPointNames.add(trial.point.name);
+    } else {
+      this.#setOutcome(trial, outcome);
+      // A point that several new projects have not reached is not worth a new project for each further fault.
+      const isHopeless = !wasPointReached && countStatus('not reached') >= MAX_ATTEMPTS;
+      const waitingTrials = pointTrials.filter(
+        (other) => this.#getOutcome(other) === undefined && !this.#busyKeys.has(getTrialKey(other)),
+      );
+      if (isHopeless) for (const other of waitingTrials) this.#setOutcome(other, outcome);
+    }
+  }
+
+  /** Keeps an error of the clients' calls, unless an error of the same kind has occurred before. */
+  #recordCallError(trial: Trial, text: string): void {
+    const { callErrors } = this.#state;
+    const isKnown = callErrors.some((known) => toMessagePattern(known.text) === toMessagePattern(text));
+    if (!isKnown && callErrors.length < MAX_CALL_ERRORS) callErrors.push({ trial, text });
+  }
+
+  /** Adds a failure to the finding that has the same cause, or else reports and confirms it as a new finding. */
+  async #handleFailure(failure: RunFailure): Promise<void> {
+    const { suspects, evidence, history } = failure;
+    const knownFinding = await this.#whileBusy(suspects, () => this.#findFindingWithSameCause(failure));
+    if (knownFinding !== undefined) {
+      this.#addToFinding(knownFinding, suspects);
+      return;
+    }
+
+    this.#lastFindingSeed = (this.#lastFindingSeed + 1) % SEED_MODULUS;
+    const finding: SweepFinding = {
+      evidence,
+      suspects,
+      history,
+      reproduction: null,
+      isProof: !this.#options.categories.mayBeNoise(evidence.checker),
+      isExamined: false,
+      doubt: null,
+      similarTrials: [],
+      seed: this.#lastFindingSeed,
+      foundAtMs: this.#options.getElapsedMs(),
+    };
+    this.#state.findings.push(finding);
+    this.#options.saveState();
+    this.#options.reportProgress(
+      `found, and not confirmed yet: ${formatFindingHeadline(finding, this.#options.variants)}`,
+    );
+    await this.#confirm(finding);
+  }
+
+  /**
+   * Finds a confirmed finding that has the same symptom, at a service that one of the failure's suspects hits. It first
+   * waits for the confirmations that may produce such a finding. A sweep that stops at its first finding waits for all.
+   */
+  async #findFindingWithSameCause({ evidence, suspects }: RunFailure): Promise<SweepFinding | undefined> {
+    const hasSameSymptom = (finding: SweepFinding): boolean => finding.evidence.symptom === evidence.symptom;
+
+    for (;;) {
+      const relevantFinding = [...this.#confirmations.keys()].find(
+        (finding) => this.#options.failFast || hasSameSymptom(finding),
+      );
+      if (relevantFinding === undefined) break;
+      await this.#confirmations.get(relevantFinding);
+    }
+    if (this.#isStopped) throw new Error('the sweep has stopped');
+
+    const victims = suspects.map((suspect) => suspect.point.victim);
+    return this.#state.findings.find((finding) => {
+      const steps = finding.reproduction?.steps ?? [];
+      return (
+        isBug(finding) && hasSameSymptom(finding) && steps.some((step) => victims.includes(step.point.victim))
+      );
+    });
+  }
+
+  /** A single suspect has certainly failed. Several suspects run again, and the most likely of them runs alone. */
+  #addToFinding(finding: SweepFinding, suspects: readonly Trial[]): void {
+    const [suspect] = suspects;
+    if (suspect === undefined) return;
+    if (suspects.length > 1) {
+      this.#isolatedKeys.add(getTrialKey(suspect));
+      return;
+    }
+
+    finding.similarTrials.push(suspect);
+    this.#setOutcome(suspect, { status: 'failed' });
+  }
+
+  async #confirm(finding: SweepFinding): Promise<void> {
+    const { variants, runTrials, repeats, saveState, reportProgress } = this.#options;
+    let isAnnounced = false;
+    const confirmation = new Confirmation(finding, {
+      variants,
+      runTrials,
+      repeats,
+      reportProgress,
+      needsEmptyProject: (trial) => this.#needsEmptyProject(trial),
+      onChange: () => {
+        saveState();
+        if (isAnnounced || finding.reproduction === null) return;
+        isAnnounced = true;
+        reportProgress(`reproduced: ${formatFindingHeadline(finding, variants)}`);
+      },
+    });
+
+    const ended = Promise.withResolvers<void>();
+    this.#confirmations.set(finding, ended.promise);
+    try {
+      finding.doubt = null;
+      await this.#whileBusy(finding.suspects, () => confirmation.run());
+      this.#concludeFinding(finding, confirmation.clearedSuspects);
+    } finally {
+      this.#confirmations.delete(finding);
+      ended.resolve();
+    }
+  }
+
+  /** Gives the suspects their outcomes after a confirmation, and dismisses a failure that was only timing noise. */
+  #concludeFinding(finding: SweepFinding, clearedSuspects: readonly Trial[]): void {
+    const { reproduction, suspects } = finding;
+    const state = this.#state;
+    finding.isExamined = true;
+
+    if (reproduction !== null) {
+      // Another checker may have failed in the reproduction than in the first failure.
+      finding.isProof = !this.#options.categories.mayBeNoise(finding.evidence.checker);
+      for (const suspect of clearedSuspects) this.#setOutcome(suspect, { status: 'passed' });
+      for (const step of reproduction.steps) this.#setOutcome(step, { status: 'failed' });
+    } else if (finding.isProof || finding.doubt !== null) {
+      const reason = 'the trial may have caused a failure that could not be reproduced';
+      for (const suspect of suspects) this.#setOutcome(suspect, { status: 'inconclusive', reason });
+    } else {
+      const headline = formatFindingHeadline(finding, this.#options.variants);
+      state.findings = state.findings.filter((other) => other !== finding);
+      state.notes.push(
+        'This exceeded a time limit once, but passed every attempt on new projects, so the machine was ' +
+          `probably busy: ${headline} The report of that run is ${finding.evidence.report}`,
+      );
+      for (const suspect of clearedSuspects) this.#setOutcome(suspect, { status: 'passed' });
+    }
+
+    if (this.#options.failFast && state.findings.includes(finding) && isBug(finding)) this.#stop();
+  }
+
+  #countAttempt(key: string): void {
+    this.#attemptCounts.set(key, (this.#attemptCounts.get(key) ?? 0) + 1);
+  }
+
+  #hasAttemptsLeft(key: string): boolean {
+    return (this.#attemptCounts.get(key) ?? 0) < MAX_ATTEMPTS;
+  }
+
+  #getOutcome(trial: Trial): TrialOutcome | undefined {
+    return this.#state.outcomes[getTrialKey(trial)];
   }
 
   #setOutcome(trial: Trial, outcome: TrialOutcome): void {
     this.#state.outcomes[getTrialKey(trial)] = outcome;
   }
 
-  /** Reports the counts so far, and estimates the remaining time from the average duration of a trial. */
-  #reportBatchProgress(totalRunMs: number, executedTrialCount: number): void {
-    const totalCount = this.trials.length;
-    const pendingCount = this.pendingTrials.length;
-    const doneCount = totalCount - pendingCount;
-    const findingCount = this.#state.findings.length;
-    const remainingSeconds = Math.round((totalRunMs * pendingCount) / executedTrialCount / 1_000);
-    this.#options.reportProgress(
-      `${doneCount} of ${totalCount} trials done, ${findingCount} findings so far; about ${remainingSeconds} s left`,
-    );
+  #describe(trial: Trial): string {
+    return this.#options.variants.describeTrials([trial]);
   }
-
-  /** Tries to reproduce the failure of a run, and records it as a finding unless it was only timing noise. */
-  async #examineFailure(executedTrials: readonly Trial[], result: TrialRunResult): Promise<void> {
-    const { findings, notes } = this.#state;
-    const suspect = executedTrials[result.suspectIndex] as Trial;
-    const checker = result.failedCheckers[0] ?? '';
-
-    const knownFinding = findings.find((finding) => finding.cause === formatCause(suspect, result));
-    if (knownFinding !== undefined && !isWorthReexamining(knownFinding)) {
-      knownFinding.alike.push(getTrialKey(suspect));
-      this.#setOutcome(suspect, 'broke');
-      return;
-    }
-
-    const foundAtMs = this.#options.getElapsedMs();
-    this.#options.reportProgress(`the claim ${checker} was violated when ${this.#describeTrials([suspect])}`);
-
-    // Each finding has its own seed, because the seed is part of the names of its generated files.
-    const seed = (this.#state.seed + findings.length) % SEED_MODULUS;
-    const original = {
-      checker,
-      steps: executedTrials,
-      seed,
-      attempt: result,
-      // This is a placeholder. A reproduced failure gets a measured count instead.
-      repeated: { failed: 0, of: 1 },
-    };
-    const reproduced = await this.#reproduce(original, suspect);
-
-    // A failure that did not recur is dismissed as noise if a busy machine can cause it, and if its cause is new.
-    const mayBeNoise = this.#options.categories.mayBeNoise(checker);
-    const isTimingNoise = reproduced === null && knownFinding === undefined && mayBeNoise;
-    const hasOtherCheckerFailed = reproduced !== null && reproduced.checker !== checker;
-    if (isTimingNoise || hasOtherCheckerFailed) {
-      const description = this.#describeTrials([suspect]);
-      notes.push(
-        `The claim ${checker} was violated once when ${description}, but not again after a fresh start of ` +
-          `the project. The report of that run is ${result.reportPath}`,
-      );
-    }
-    if (isTimingNoise) {
-      this.#setOutcome(suspect, 'held');
-      return;
-    }
-
-    const failedTrials = reproduced?.steps ?? [suspect];
-    for (const trial of failedTrials) this.#setOutcome(trial, 'broke');
-
-    // If the failure did not recur but is not noise, it is still reported. Its steps are all trials up to the suspect.
-    const failure = reproduced ?? { ...original, steps: executedTrials.slice(0, result.suspectIndex + 1) };
-    const storedFinding = this.#mergeFinding(createFinding(failure, suspect, foundAtMs), suspect);
-    if (storedFinding !== null && reproduced !== null)
-      storedFinding.contrast = await this.#runControlTrials(reproduced);
-  }
-
-  /**
-   * Adds a finding to the state. Of two findings with the same cause, only the one that reproduces more often is kept.
-   *
-   * @returns The stored finding, or null if an earlier finding was kept instead.
-   */
-  #mergeFinding(finding: SweepFinding, suspect: Trial): SweepFinding | null {
-    const { findings } = this.#state;
-    const earlierFinding = findings.find(({ cause }) => cause === finding.cause);
-    if (earlierFinding === undefined) {
-      findings.push(finding);
-      return finding;
-    }
-
-    if (computeFailureRate(finding) <= computeFailureRate(earlierFinding)) {
-      earlierFinding.alike.push(getTrialKey(suspect));
-      return null;
-    }
-
-    // The new finding overwrites the earlier one, but keeps its seed. The earlier suspect is added to `alike`.
-    const earlierSuspect = earlierFinding.steps.at(-1) as Trial;
-    const similarTrialKeys = [...earlierFinding.alike, getTrialKey(earlierSuspect)];
-    Object.assign(earlierFinding, finding, { seed: earlierFinding.seed, alike: similarTrialKeys });
-    return earlierFinding;
-  }
-
-  /**
-   * Searches for a sequence of trials that reproduces a failure on a fresh project.
-   *
-   * @returns The first candidate that fails in every repeat, or else the candidate that fails most often. Returns null
-   *   if nothing failed again.
-   */
-  async #reproduce(original: TrialFailure, suspect: Trial): Promise<TrialFailure | null> {
-    let mostReliable: TrialFailure | null = null;
-    for await (const candidate of this.#generateCandidates(original, suspect)) {
-      const measured = await this.#reproducer.repeat(candidate);
-      if (mostReliable === null || computeFailureRate(measured) > computeFailureRate(mostReliable))
-        mostReliable = measured;
-
-      const isFullyReliable = computeFailureRate(mostReliable) === 1;
-      if (isFullyReliable) break;
-    }
-    return mostReliable;
-  }
-
-  /**
-   * Yields sequences of trials that have failed on a fresh project. It first tries the suspect alone, and then the
-   * suspect several times in a row. If neither fails, it shrinks the original batch to the fewest trials that fail.
-   */
-  async *#generateCandidates(original: TrialFailure, suspect: Trial): AsyncGenerator<TrialFailure> {
-    const singleFailure = await this.#findFailure(original, [suspect]);
-    if (singleFailure !== null) yield singleFailure;
-
-    const failsWhenRepeated = yield* this.#generateRepeatedCandidates(original, suspect);
-    if (singleFailure !== null || failsWhenRepeated || original.steps.length === 1) return;
-
-    const batchFailure = await this.#findFailure(original, original.steps);
-    if (batchFailure === null) return;
-
-    const shrunkFailure = await this.#reproducer.shrink(batchFailure);
-    yield shrunkFailure;
-    // Shrinking may have singled out another trial than the suspect, so that trial is repeated too.
-    if (shrunkFailure.steps.length === 1)
-      yield* this.#generateRepeatedCandidates(original, shrunkFailure.steps[0] as Trial);
-  }
-
-  /**
-   * Yields candidates that repeat one trial, the shorter one first. Repetition reveals damage that accumulates, or that
-   * occurs only by chance.
-   *
-   * @returns Whether the repeated trial has failed.
-   */
-  async *#generateRepeatedCandidates(
-    original: TrialFailure,
-    trial: Trial,
-  ): AsyncGenerator<TrialFailure, boolean> {
-    const repeatTrial = (count: number): readonly Trial[] => Array.from({ length: count }, () => trial);
-
-    const failure = await this.#findFailure(original, repeatTrial(MAX_REPETITIONS));
-    if (failure === null) return false;
-
-    const neededRepetitions = Math.max(MIN_REPETITIONS, failure.attempt.suspectIndex + 1);
-    if (neededRepetitions < MAX_REPETITIONS) yield { ...failure, steps: repeatTrial(neededRepetitions) };
-    yield failure;
-    return true;
-  }
-
-  /**
-   * Runs the trials once on a fresh project.
-   *
-   * @returns The failure, which may be of another checker than the original failure. Returns null if nothing failed.
-   */
-  async #findFailure(original: TrialFailure, trials: readonly Trial[]): Promise<TrialFailure | null> {
-    const result = await this.#reproducer.runOnce({ ...original, steps: trials }, 'retry on a fresh project');
-    const [checker] = result.failedCheckers;
-    return checker === undefined ? null : { ...original, checker, attempt: result, steps: trials };
-  }
-
-  async #runOnFreshProject(trials: readonly Trial[], seed: number): Promise<TrialRunResult> {
-    await this.#options.discardProject();
-    return this.#options.runTrials(trials, seed);
-  }
-
-  /**
-   * Runs the failed trial with the most similar fault instead, for example losing the request instead of the response.
-   * If that always passes, the difference between the two faults explains the failure. These control runs need no fresh
-   * project in between, because they continue only while they pass.
-   *
-   * @returns Null if the steps are not all the same trial, if there is no similar fault, or if a control run did not
-   *   pass.
-   */
-  async #runControlTrials({ steps, seed }: TrialFailure): Promise<SweepFinding['contrast']> {
-    const { repeats, variants } = this.#options;
-    const controlTrials = steps.flatMap((trial) => variants.findControlTrial(trial) ?? []);
-    const [firstControlTrial] = controlTrials;
-    const hasDifferentTrials = new Set(steps.map(getTrialKey)).size > 1;
-    if (firstControlTrial === undefined || hasDifferentTrials) return null;
-
-    for (let runNumber = 1; runNumber <= repeats; runNumber += 1) {
-      const result = await this.#options.runTrials(controlTrials, seed);
-      const hasPassed = result.failedCheckers.length === 0 && result.outcomes.includes('held');
-
-      const description = this.#describeTrials(controlTrials);
-      const outcomeText = hasPassed ? 'passed' : 'did not pass';
-      this.#options.reportProgress(
-        `control run ${runNumber} of ${repeats}, with a similar fault: ${description}: ${outcomeText}`,
-      );
-      if (!hasPassed) return null;
-    }
-    return { failed: 0, of: repeats, says: variants.getVariant(firstControlTrial).description };
-  }
-
-  #describeTrials(trials: readonly Trial[]): string {
-    return this.#options.variants.describeTrials(trials);
-  }
-}
-
-/** Returns whether another trial with the finding's cause should be examined, because it might fail more reliably. */
-function isWorthReexamining(finding: SweepFinding): boolean {
-  return computeFailureRate(finding) < MIN_RELIABLE_FAILURE_RATE && finding.alike.length < MAX_REEXAMINATIONS;
-}
-
-function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number): SweepFinding {
-  const failedRun = failure.attempt;
-  return {
-    checker: failure.checker,
-    steps: failure.steps,
-    seed: failure.seed,
-    repeated: failure.repeated,
-    cause: formatCause(suspect, failedRun),
-    reasons: failedRun.reasons,
-    logged: failedRun.firstLoggedError,
-    report: failedRun.reportPath,
-    foundAtMs,
-    contrast: null,
-    alike: [],
-  };
-}
-
-function formatCause(suspect: Trial, result: TrialRunResult): string {
-  return `${suspect.point.victim} ${result.symptom}`;
 }

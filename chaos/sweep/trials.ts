@@ -15,13 +15,13 @@ import { FaultPoint } from './points.ts';
 export const Trial = z.strictObject({
   point: FaultPoint,
   /** The name of the fault variant. */
-  way: z.string(),
+  variant: z.string(),
 });
 export type Trial = z.infer<typeof Trial>;
 
 /** Returns the text that identifies a trial within its sweep. */
 export function getTrialKey(trial: Trial): string {
-  return `${trial.way} ${trial.point.name}`;
+  return `${trial.variant} ${trial.point.name}`;
 }
 
 /**
@@ -29,6 +29,7 @@ export function getTrialKey(trial: Trial): string {
  * this many intervals between two such messages.
  */
 const MESSAGE_WAIT_FACTOR = 2;
+const MAX_DESCRIBED_TRIALS = 3;
 
 /** The fault variants that a sweep can try on a target. Each kind of fault declares its own variants. */
 export class SweepVariants {
@@ -38,12 +39,16 @@ export class SweepVariants {
     this.#variantsByName = listVariants(faultKinds, (kind) => kind.sweepVariants);
   }
 
+  /** All variants, the most promising first. */
+  get all(): readonly ListedVariant<SweepVariant, FaultKind>[] {
+    return [...this.#variantsByName.values()];
+  }
+
   /** Combines each point with each variant that applies to it. The most promising variants come first. */
   createTrials(points: readonly FaultPoint[]): readonly Trial[] {
-    const variants = [...this.#variantsByName.values()];
-    return variants.flatMap((variant) => {
-      const applicablePoints = points.filter((point) => point.kind === variant.point);
-      return applicablePoints.map((point) => ({ point, way: variant.name }));
+    return this.all.flatMap((variant) => {
+      const applicablePoints = points.filter((point) => isApplicable(variant, point));
+      return applicablePoints.map((point) => ({ point, variant: variant.name }));
     });
   }
 
@@ -52,8 +57,9 @@ export class SweepVariants {
    * trial passes while the given one fails, the difference between the two variants is the cause of the failure.
    */
   findControlTrial(trial: Trial): Trial | null {
-    const similarVariantName = this.getVariant(trial).contrast;
-    return similarVariantName === undefined ? null : { point: trial.point, way: similarVariantName };
+    const similarVariant = this.#variantsByName.get(this.getVariant(trial).contrast ?? '');
+    if (similarVariant === undefined || !isApplicable(similarVariant, trial.point)) return null;
+    return { point: trial.point, variant: similarVariant.name };
   }
 
   /**
@@ -65,7 +71,7 @@ export class SweepVariants {
    */
   toStep(trial: Trial, messageIntervalMs: number, latencyLimitMs = 0): StepFields {
     const { point } = trial;
-    const { verb, fields, holdMs = 0, outlastsCalls = false } = this.getVariant(trial);
+    const { kind, verb, fields, holdMs = 0, outlastsCalls = false } = this.getVariant(trial);
 
     let durationMs = holdMs;
     if (point.kind === 'message') durationMs += MESSAGE_WAIT_FACTOR * messageIntervalMs;
@@ -73,7 +79,8 @@ export class SweepVariants {
 
     // A step has the fault's verb as a key, and the affected service as its value, such as `{ kill: 'db' }`.
     // `point.aim` holds the options that restrict the fault to the point, and `fields` holds the variant's options.
-    return { [verb]: point.victim, ...point.aim, ...fields, for: `${durationMs / 1_000}s` };
+    const step = { [verb]: point.victim, ...point.aim, ...fields };
+    return kind.isInstant === true ? step : { ...step, for: `${Math.round(durationMs) / 1_000}s` };
   }
 
   /** Describes a sequence of trials for the user. */
@@ -85,13 +92,20 @@ export class SweepVariants {
       : descriptions.join(', and then ');
   }
 
+  /** Describes a sequence of trials like `describeTrials`, but only counts the trials of a long sequence. */
+  summarizeTrials(trials: readonly Trial[]): string {
+    const distinctCount = new Set(trials.map(getTrialKey)).size;
+    if (distinctCount <= MAX_DESCRIBED_TRIALS) return this.describeTrials(trials);
+    return `${this.describeTrials(trials.slice(-1))}, after ${trials.length - 1} other faults`;
+  }
+
   /**
    * Returns the variant of a trial.
    *
    * @throws UsageError if the trial comes from a resumed sweep, and its variant no longer exists.
    */
   getVariant(trial: Trial): ListedVariant<SweepVariant, FaultKind> {
-    const variantName = trial.way;
+    const variantName = trial.variant;
     const variant = this.#variantsByName.get(variantName);
     if (variant === undefined)
       throw new UsageError(
@@ -99,4 +113,9 @@ export class SweepVariants {
       );
     return variant;
   }
+}
+
+function isApplicable(variant: SweepVariant, point: FaultPoint): boolean {
+  const hasNeededTrait = variant.needs === undefined || point.traits.includes(variant.needs);
+  return point.kind === variant.point && hasNeededTrait;
 }

@@ -16,17 +16,11 @@ import type { Call } from '../core/history/call.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import type { Op } from '../core/history/op.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
-import { Budget } from '../core/util/files.ts';
+import { Budget, Percentage } from '../core/util/files.ts';
 import { computeQuantile } from '../core/util/quantile.ts';
 import type { TargetWorkload } from '../core/workload.ts';
 import { toAdapterOperation } from './adapter/operations.ts';
 import { isCustomCall } from './custom/history.ts';
-
-/** Parses a text like `5%` into a fraction like 0.05. */
-const Percentage = z
-  .string()
-  .regex(/^(100|\d\d?(\.\d+)?)%$/, 'must be a percentage, like 5%')
-  .transform((text) => Number.parseFloat(text) / 100);
 
 /**
  * How long a call may need to reach its server. A graceful stop may refuse a call that began less than this long before

@@ -33,6 +33,7 @@ const CAPABILITY_ROWS = [
     'without jitter',
   ],
   ['`link`', 'proxies', 'the same; open connections are reset', 'no', 'no'],
+  ['`halfOpen`', 'nftables', 'nftables', 'no', 'no'],
   ['`syscalls`', 'strace', 'strace', 'no', 'no'],
   ['`crash`', 'yes', 'yes', 'no', 'no'],
   ['`disk`', 'ext4 on a loop device', 'the same', 'no', 'only `power-loss`'],

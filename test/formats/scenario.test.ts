@@ -9,9 +9,7 @@ import { createComposeTargetSchema } from '../../chaos/compose/schema.ts';
 import { readGate } from '../../chaos/compose/scenarios.ts';
 import { readTargetDescription } from '../../chaos/compose/target.ts';
 import type { TargetDescription } from '../../chaos/compose/target.ts';
-import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
-import { getTrialKey, SweepVariants } from '../../chaos/sweep/trials.ts';
-import { SweepState } from '../../chaos/sweep/sweep.ts';
+import { SweepState } from '../../chaos/sweep/state.ts';
 import { fixture, frozen } from './fixtures.ts';
 
 const OPTIONS = { seed: 7, rounds: 1, durationMs: null, findUnsupportedReason: () => null };
@@ -28,10 +26,9 @@ it('reads the schedule of 2.0 for a replay', () => {
   expect(readRunPlan(fixture('', '2.0'))).toMatchObject(frozen('schedule.json', '2.0'));
 });
 
-it('knows which trials a sweep of 2.0 has played', () => {
-  const { points, outcomes } = SweepState.parse(frozen('sweep.json', '2.0'));
-  const trials = new SweepVariants(BUILT_IN_FAULTS).createTrials(points);
-  expect(trials.filter((trial) => getTrialKey(trial) in outcomes)).toHaveLength(6);
+it('refuses to resume a sweep of 2.0, whose passed trials may not have been checked', () => {
+  const { error } = SweepState.safeParse(frozen('sweep.json', '2.0'));
+  expect(error?.issues[0]?.message).toContain('Start a new sweep');
 });
 
 it('refuses the target of 1.0, and names the line and the key that replaces `experiment`', async () => {

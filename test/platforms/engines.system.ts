@@ -68,7 +68,9 @@ describe.each(ENVIRONMENTS)('$kind', ({ kind, connection, unsupported }) => {
     async () => {
       const output = await machine.terminal.run(`${SWEEP} || echo "exit code $?"`);
 
-      expect(output).toMatch(/^no-duplicates fails 2 of 2 times: \[api → db: insert into orders\]/m);
+      expect(output).toMatch(
+        /^Duplicate item: .*\[api → db: insert into orders\]\.\n {2}Reproduced in 2 of 2 runs/m,
+      );
       expect(output).not.toMatch(/\d+ unsupported/);
       expect(output).toMatch(/^exit code 1$/m);
     },

@@ -7,15 +7,15 @@ const SWEEP = 'aethel-chaos sweep --target target.yml';
 const LIMIT_MS = 1_800_000;
 /** By bug: its finding. The two others need a claim on latency, and a slow call with `graceful-stop`. */
 const FINDINGS = {
-  'idle-error': /^The claim stays-up is violated/m,
-  leak: /^The claim recovery is violated .*\bdb\b/m,
+  'idle-error': /^Crash: (api|worker) exits/m,
+  leak: /^No recovery: .*\bdb\b/m,
   double: new RegExp(
-    '^The claim no-duplicates is violated when the response is lost \\[[^\\n]*insert into orders\\]\\.\\n' +
-      '[^\\n]*When the request is lost instead, 0 of \\d runs fail\\.\\n(?!.*ECONNRESET)',
-    'ms',
+    '^Duplicate item: orders.submit takes effect twice when the response is lost \\[.*insert into orders\\]\\.\\n' +
+      '.*When the request is lost instead, 0 of \\d trials fail\\.$',
+    'm',
   ),
-  'dual-write': /^The claim all-processed is violated .*(redis|insert into orders)/m,
-  'stale-ip': /^The claim recovery is violated .*restarts at another IP address \[api\]/m,
+  'dual-write': /^Unprocessed item: .*(redis|insert into orders)/m,
+  'stale-ip': /^No recovery: .*restarts at another IP address \[api\]/m,
 };
 
 const project = useShop();
@@ -38,7 +38,7 @@ it.each([0, 4])(
   async (loops) => {
     const { stdout } = await besideBusyLoops(loops, () => project.succeeds(SWEEP));
     process.stderr.write(`${stdout.split('not run\n\n').at(1)}`);
-    expect(stdout).toMatch(/^[3-9]\d of \d+ fault points passed/m);
+    expect(stdout).toMatch(/^\d+ trials at [3-9]\d fault points: \d{3} passed/m);
   },
   LIMIT_MS,
 );
@@ -51,14 +51,14 @@ it('with a command, leaves nothing after Ctrl-C, and goes on where it was', asyn
   const only = '--only message --shard 1/4 --results stopped';
   const { pid, ended } = project.start(`exec aethel-chaos sweep --command 'node use.js' ${only}`);
   const hasPlayed = async (): Promise<true | null> =>
-    (await project.start('grep -q \'"held"\' stopped/latest/sweep.json').ended).code === 0 || null;
+    (await project.start('grep -q \'"passed"\' stopped/latest/sweep.json').ended).code === 0 || null;
   await poll(hasPlayed, { everyMs: 100, budgetMs: 300_000 });
   const lists = ['container ls --all', 'network ls', 'volume ls'].map((list) => list.split(' '));
   const parts = () =>
     Promise.all(lists.map((list) => docker([...list, '-q', `--filter=label=aethel.lab.harness=${pid}`])));
   expect(await parts()).not.toContain('');
   process.kill(-pid, 'SIGINT');
-  expect(await ended).toMatchObject({ code: 130, stdout: expect.stringMatching(/\d+ not run\.\n/) });
+  expect(await ended).toMatchObject({ code: 130, stdout: expect.stringMatching(/\d+ not run\.\nreport: /) });
   expect(await parts()).toEqual(['', '', '']);
   const { stdout } = await project.succeeds(
     `aethel-chaos sweep --target resilience/target.yml ${only} --resume stopped/latest`,
@@ -75,7 +75,5 @@ it('throws its finding in a test', async () => {
     test('holds', () => shop.sweep({ only: ['message'], failFast: true, repeats: 1 }), 600_000);`,
   );
   const { stderr } = await project.start('jest sweep.test', { BUG: 'double' }).ended;
-  expect(stderr).toMatch(
-    /no-duplicates is violated.*in 1 of 1 runs.*steps: await lab.run\(.*lose: 'response'/s,
-  );
+  expect(stderr).toMatch(/Duplicate item.*in 1 of 1 runs.*steps: .*lose: 'response'/s);
 });

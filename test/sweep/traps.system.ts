@@ -10,9 +10,9 @@ it('names the service that it may not trace, sweeps the other, and shows no secr
   const { lines } = await project
     .workload('use', { calls: { get: ({ url }) => fetch(url) } })
     .sweep({ only: ['syscall'] });
-  expect(lines.filter((line) => /ptrace|\/var\/tmp/.test(line))).toEqual([
+  expect(lines.filter((line) => /ptrace|^app: .*\/var\/tmp/.test(line))).toEqual([
     expect.stringMatching(/^app: write \/var\/tmp\/\*\.log +✓ +✓ +✓/),
-    'The sweep skips the system calls of traced, because it could not trace them: ptrace is not allowed here',
+    '  the system calls of traced, which could not be traced: ptrace is not allowed here',
   ]);
 });
 

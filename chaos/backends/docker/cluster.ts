@@ -66,6 +66,8 @@ export interface ProjectStartOptions {
    * These services then get their firewall rules before any other service can connect to them.
    */
   readonly firstServices?: readonly string[] | undefined;
+  /** The services whose containers are created, but not started. No other service may depend on them. */
+  readonly heldServices?: readonly string[] | undefined;
   /** Creates the condition under which a node counts as started. By default, a node has started as soon as it runs. */
   readonly createWaitStrategy?: () => WaitStrategy;
   readonly signal?: AbortSignal | undefined;
@@ -113,6 +115,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   readonly disks: Disks;
   /** The names by which faults refer to the nodes' ports, such as `http`. */
   abstract readonly portRoles: readonly string[];
+  /** How long Compose took to build the images. */
+  buildMs = 0;
   /** The nodes of the target. Subclasses may change this list, whereas the getter `nodes` is read-only. */
   protected members: Node[] = [];
   /** The containers of the project that the target does not list as nodes. A partition must apply to them too. */
@@ -148,6 +152,11 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     const nodeReplicas = this.#replicas.filter((replica) => nodeServices.has(replica.serviceName));
     const imageNames = new Set(nodeReplicas.map((replica) => replica.image));
     return [...imageNames];
+  }
+
+  /** All containers of the project as they were created, including those that are not nodes. */
+  get replicas(): readonly Replica[] {
+    return this.#replicas;
   }
 
   /** The factory of the network faults that this cluster supports. */
@@ -274,7 +283,9 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
     if (options.shouldBuildImages === true) {
       const buildArguments = [...getProjectArguments(BUILD_PROJECT_NAME), 'build'];
+      const buildStartedAt = performance.now();
       await runDockerCompose(buildArguments, { env, signal: options.signal });
+      this.buildMs = performance.now() - buildStartedAt;
     }
 
     // This command must not be aborted. The engine would go on creating containers, and the clean-up would miss them.
@@ -330,11 +341,16 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
   /** Starts all containers through testcontainers, and waits until they have started. */
   async #startContainers(environment: DockerComposeEnvironment, options: ProjectStartOptions): Promise<void> {
+    const { heldServices = [] } = options;
+    const allServices = new Set(this.#replicas.map((replica) => replica.serviceName));
+    const startedServices = [...allServices].filter((name) => !heldServices.includes(name));
+    if (startedServices.length === 0) return;
+
     // After a failure, testcontainers removes the containers together with their logs, so the lab records the logs.
     const recordingStoppers = await Promise.all(this.members.map((node) => node.recordLogs()));
 
     // This promise resolves with the error of the start, or with null if the start succeeds.
-    const pendingFailure = environment.up().then(
+    const pendingFailure = environment.up(heldServices.length === 0 ? undefined : startedServices).then(
       () => null,
       (error: unknown) => createComposeError(getErrorMessage(error)),
     );

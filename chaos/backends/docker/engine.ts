@@ -179,6 +179,10 @@ interface ScriptOptions {
   readonly capabilities?: readonly string[];
   /** Whether the script sees all processes of the Docker host. Default: false. */
   readonly sharesHostPidNamespace?: boolean;
+  /** Further mounts, each in the form `volume:/path`. */
+  readonly binds?: readonly string[];
+  /** Called when the script has begun. The result is returned only after this function has finished too. */
+  readonly onStarted?: () => Promise<void>;
 }
 
 /** The result of a container that has exited. */
@@ -201,7 +205,8 @@ export async function runInTemporaryContainer(
     NetworkMode: 'none',
   };
   if (sharesHostPidNamespace) hostConfig.PidMode = 'host';
-  if (volume !== undefined) hostConfig.Binds = [`${volume}:/volume`];
+  const volumeBinds = volume === undefined ? [] : [`${volume}:/volume`];
+  hostConfig.Binds = [...volumeBinds, ...(options.binds ?? [])];
 
   const container = await engine.container.dockerode.createContainer({
     Image: image,
@@ -209,13 +214,17 @@ export async function runInTemporaryContainer(
     Labels: getRunLabels(runId),
     HostConfig: hostConfig,
   });
-  return runToEnd(container);
+  return runToEnd(container, options.onStarted);
 }
 
 /** Starts a container, waits until it exits, and then removes it together with its anonymous volumes. */
-export async function runToEnd(container: Container): Promise<ContainerResult> {
+export async function runToEnd(
+  container: Container,
+  onStarted?: () => Promise<void>,
+): Promise<ContainerResult> {
   try {
     await container.start();
+    await onStarted?.();
     const { StatusCode } = (await container.wait()) as { readonly StatusCode: number };
     const frames = await container.logs({ stdout: true, stderr: true, follow: false });
     return { exitCode: StatusCode, output: decodeOutputFrames(frames).trim() };

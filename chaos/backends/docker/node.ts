@@ -127,7 +127,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   namespaceSharers: readonly ContainerNode[] = [];
   /** Records the node's system calls on files, and injects faults into them. */
   readonly syscalls: SyscallTracer = createStraceSyscalls((script, mayKillNode) =>
-    this.#operationQueue.run(() => this.#runScriptOnProcesses(script, { mayKillNode })),
+    this.#operationQueue.run(() => this.#runScriptOnProcesses(script, { mayKillNode, mayStartNode: true })),
   );
   protected readonly context: ContainerNodeContext;
   readonly #onDeath: ContainerNodeOptions['onDeath'];
@@ -421,31 +421,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
    *   the sidecar is ready, and the container resumes afterwards. It is skipped if the container could not be paused.
    */
   start(onPaused?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
-    return this.#operationQueue.run(async () => {
-      await this.#syncWithEngine();
-      if (this.#inspection !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
-
-      this.#refuseUnpausedStartDuringPartition();
-      await this.#waitForNetworkOwner();
-
-      const launchedAt = Date.now();
-      await this.#container.start().catch(ignoreWrongStateError);
-      // The engine resets its restart count when a container is started on request.
-      this.#knownRestartCount = 0;
-
-      // During a network fault, the node stays paused until its new namespace has the rules. Otherwise its first
-      // packets would pass through a partition.
-      const needsPause = onPaused !== undefined || this.context.rules.hasActiveRules;
-      let isPaused = false;
-      if (needsPause && this.#canPause) isPaused = await tryToPause(this.#container);
-
-      await this.#handleStart(await this.inspect(), launchedAt);
-      if (isPaused) {
-        await onPaused?.();
-        await this.#resumeIfFrozen();
-      }
-      return { launchedAt };
-    });
+    return this.#operationQueue.run(() => this.#startIfStopped(onPaused));
   }
 
   /**
@@ -651,6 +627,32 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     return value;
   }
 
+  async #startIfStopped(onPaused?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
+    await this.#syncWithEngine();
+    if (this.#inspection !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
+
+    this.#refuseUnpausedStartDuringPartition();
+    await this.#waitForNetworkOwner();
+
+    const launchedAt = Date.now();
+    await this.#container.start().catch(ignoreWrongStateError);
+    // The engine resets its restart count when a container is started on request.
+    this.#knownRestartCount = 0;
+
+    // During a network fault, the node stays paused until its new namespace has the rules. Otherwise its first
+    // packets would pass through a partition.
+    const needsPause = onPaused !== undefined || this.context.rules.hasActiveRules;
+    let isPaused = false;
+    if (needsPause && this.#canPause) isPaused = await tryToPause(this.#container);
+
+    await this.#handleStart(await this.inspect(), launchedAt);
+    if (isPaused) {
+      await onPaused?.();
+      await this.#resumeIfFrozen();
+    }
+    return { launchedAt };
+  }
+
   /**
    * Throws if a partition is active and the engine cannot pause containers. The node would run for a moment without its
    * firewall rules, and a checker could then report a failure that the lab has caused.
@@ -701,24 +703,27 @@ export class ContainerNode implements NetworkNode, ClusterNode {
 
   /**
    * Runs a script that can signal and trace the node's processes from outside the container, and returns its output. If
-   * `mayKillNode` is true, an exit of the node during the script is not reported as unexpected.
+   * `mayKillNode` is true, an exit of the node during the script is not reported as unexpected. If `mayStartNode`
+   * is true, a stopped node is started, and the script gets its processes before they have done any work.
    */
   async #runScriptOnProcesses(
     script: string,
-    { mayKillNode }: { readonly mayKillNode: boolean },
+    { mayKillNode, mayStartNode = false }: { readonly mayKillNode: boolean; readonly mayStartNode?: boolean },
   ): Promise<string> {
     const { engine, runId } = this.context;
     const inspection = await this.#syncWithEngine();
     const pid = inspection.State.Pid;
-    if (pid < MIN_CONTAINER_PID) throw new FaultError(`${this.name} is not running`);
+    const isStopped = pid < MIN_CONTAINER_PID;
+    if (isStopped && !mayStartNode) throw new FaultError(`${this.name} is not running`);
 
-    const incarnationBefore = this.#inspection?.State.StartedAt;
-    const { exitCode, output } = await runWithProcessAccess(
-      engine,
-      runId,
-      { id: this.#containerId, pid },
-      script,
-    );
+    let incarnationBefore = this.#inspection?.State.StartedAt;
+    const start = async (): Promise<void> => {
+      await this.#startIfStopped();
+      incarnationBefore = this.#inspection?.State.StartedAt;
+    };
+    const id = this.#containerId;
+    const container = isStopped ? { id, start } : { id, pid };
+    const { exitCode, output } = await runWithProcessAccess(engine, runId, container, script);
     if (exitCode !== 0)
       throw new FaultError(`the lab cannot access the processes of ${this.name}: ${output}`);
 

@@ -7,7 +7,7 @@
  * within milliseconds, whereas a kill through the Docker engine takes more than 100 ms.
  */
 import { FILE_SYSCALLS } from '../../core/cluster.ts';
-import type { FileSyscall, SyscallTracer } from '../../core/cluster.ts';
+import type { FileSyscall, RecordedSyscall, SyscallTracer } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 
 /**
@@ -22,7 +22,7 @@ type ScriptRunner = (script: string, mayKillNode: boolean) => Promise<string>;
 type SyscallFault = 'kill' | 'EIO' | 'ENOSPC';
 
 /** How long a fault waits for the node to make the system call. */
-const TIMEOUT_SECONDS = 5;
+const TIMEOUT_SECONDS = 8;
 
 /**
  * How long a call is held up before the node is killed. In this time, a buggy node may acknowledge data that is not
@@ -52,6 +52,9 @@ const VARIABLE_PATH_PART_PATTERN = /[\da-f-]*\d[\da-f-]*(?![a-z])/gi;
  */
 const IGNORED_PATH_PATTERN = /^\/(dev|proc|sys|run|tmp|memfd)\b|^[^/]|[^\w./*@+-]/;
 
+/** A recording consists of two traces, with this line between them. */
+const TRACE_SEPARATOR = '--- second trace ---';
+
 export function createStraceSyscalls(runScript: ScriptRunner): SyscallTracer {
   return {
     record: async (durationMs) => {
@@ -72,32 +75,54 @@ export function createStraceSyscalls(runScript: ScriptRunner): SyscallTracer {
  * Extracts the distinct system calls on data files from the output of strace. Numbers and ids in the paths are replaced
  * with `*`.
  *
- * @param trace Lines such as `fsync(5</data/wal/7.log>)` or `rename("/data/a.tmp", "/data/a")`.
+ * @param trace Lines such as `fsync(5</data/wal/7.log>)` or `rename("/data/a.tmp", "/data/a")`. A name with a `*`
+ *   counts as stable only if one of its files occurs both before and after the line `TRACE_SEPARATOR`.
  */
-export function parseFileCalls(trace: string): readonly FileSyscall[] {
-  const fileCallsByKey = new Map<string, FileSyscall>();
+export function parseFileCalls(trace: string): readonly RecordedSyscall[] {
+  const [firstTrace = '', secondTrace = ''] = trace.split(TRACE_SEPARATOR);
+  const firstCalls = listConcreteCalls(firstTrace);
+  const secondCalls = listConcreteCalls(secondTrace);
+  const firstFiles = new Set(firstCalls.map(({ file }) => file));
+  const recurringFiles = new Set(secondCalls.map(({ file }) => file).filter((file) => firstFiles.has(file)));
 
-  for (const [, callName, descriptorPath, quotedPath] of trace.matchAll(TRACE_LINE_PATTERN)) {
-    const call = FILE_SYSCALLS.find((knownCall) => knownCall === callName);
-    const filePath = descriptorPath ?? quotedPath ?? '';
-    const fileGlob = filePath.replaceAll(VARIABLE_PATH_PART_PATTERN, '*');
-    if (call === undefined || IGNORED_PATH_PATTERN.test(fileGlob)) continue;
+  const callsByKey = new Map<string, RecordedSyscall>();
+  for (const { call, file } of [...firstCalls, ...secondCalls]) {
+    const fileGlob = file.replaceAll(VARIABLE_PATH_PART_PATTERN, '*');
+    if (IGNORED_PATH_PATTERN.test(fileGlob)) continue;
 
-    fileCallsByKey.set(`${call} ${fileGlob}`, { call, file: fileGlob });
+    const key = `${call} ${fileGlob}`;
+    const isKnownAsStable = callsByKey.get(key)?.hasStableName === true;
+    const hasStableName = isKnownAsStable || fileGlob === file || recurringFiles.has(file);
+    callsByKey.set(key, { call, file: fileGlob, hasStableName });
   }
-
-  return [...fileCallsByKey.values()];
+  return [...callsByKey.values()];
 }
 
-/** Creates a script that traces the node for some time, and prints each distinct call on a file. */
+/** Lists the calls of a trace with the exact paths of their files. */
+function listConcreteCalls(trace: string): readonly FileSyscall[] {
+  const fileCalls: FileSyscall[] = [];
+  for (const [, callName, descriptorPath, quotedPath] of trace.matchAll(TRACE_LINE_PATTERN)) {
+    const call = FILE_SYSCALLS.find((knownCall) => knownCall === callName);
+    if (call !== undefined) fileCalls.push({ call, file: descriptorPath ?? quotedPath ?? '' });
+  }
+  return fileCalls;
+}
+
+/**
+ * Creates a script that traces the node for some time, and prints each distinct call on a file. The script prints the
+ * two halves of that time separately, which shows whether a file keeps its name.
+ */
 function createRecordingScript(durationMs: number): string {
   // The question mark makes strace accept a call that does not exist on this CPU architecture.
   const callList = FILE_SYSCALLS.map((call) => `?${call}`).join();
-  const traceCommand = `timeout ${durationMs / 1_000} ${STRACE} -y -e trace=${callList} 2>&1`;
+  const durationSeconds = durationMs / 1_000;
+  const traceCommand = `timeout ${durationSeconds} ${STRACE} -y -e trace=${callList} 2>&1`;
 
-  // sed removes the process id and the arguments after the file, so that `sort -u` can merge repeated calls.
-  const shortenedTraceCommand = `${traceCommand} | sed -E 's/^\\[pid +[0-9]+\\] //; s/>,.*/>/'`;
-  return `${shortenedTraceCommand} | sort -u | head -n 2000`;
+  // sed removes the process id and the arguments after the file, so that awk can drop repeated calls.
+  const shortenCommand = `sed -E 's/^\\[pid +[0-9]+\\] //; s/>,.*/>/'`;
+  const deduplicateCommand = `awk '/${TRACE_SEPARATOR}/ { half = 1 } !seen[half, $0]++ && ++count[half] <= 2000'`;
+  const separatorCommand = `sleep ${durationSeconds / 2}; printf '\\n%s\\n' '${TRACE_SEPARATOR}'`;
+  return `{ (${separatorCommand}) & ${traceCommand}; } | ${shortenCommand} | ${deduplicateCommand}`;
 }
 
 /**

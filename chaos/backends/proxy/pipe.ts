@@ -77,7 +77,10 @@ const FIN_WAIT_MS = 60_000;
 /** The longest delay that `setTimeout` accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
+let lastConnectionNumber = 0;
+
 export class Pipe {
+  readonly #connectionNumber = ++lastConnectionNumber;
   readonly #clientSocket: net.Socket;
   /** The connection to the server, or null if `connect` has not opened it yet. */
   #serverSocket: net.Socket | null = null;
@@ -90,6 +93,8 @@ export class Pipe {
   readonly #pendingActions = new Map<LinkCondition, ProxyAction>();
   /** How many requests the client has sent. The proxy knows no protocol, so every chunk counts as a request. */
   #requestCount = 0;
+  /** Whether the client has sent a request since the server last sent data. */
+  #isAwaitingResponse = false;
   /** Whether the pipe has stopped forwarding for good. */
   #isTerminated = false;
 
@@ -279,6 +284,11 @@ export class Pipe {
       const requestIndex = this.#requestCount;
       this.#requestCount += 1;
       for (const condition of conditions) await this.#waitForDecision(condition, chunk, requestIndex);
+      this.#isAwaitingResponse = true;
+    } else if (this.#isAwaitingResponse) {
+      this.#isAwaitingResponse = false;
+      const request = { connection: this.#connectionNumber, index: this.#requestCount - 1 };
+      for (const condition of conditions) condition.onResponse?.(request);
     }
 
     for (const [condition, action] of this.#pendingActions) {
@@ -300,14 +310,15 @@ export class Pipe {
   }
 
   /**
-   * Performs an action that discards a chunk, or half of it, or that sends an HTTP error to the client instead. The
-   * connection is then closed, because a stream with a gap would be garbage.
+   * Performs an action that ends the connection. Before that, the action delivers nothing, half of the chunk, the whole
+   * chunk, or an HTTP error. Forwarding cannot continue after a gap, because the stream would be garbage.
    */
   #breakConnection(channel: Channel, chunk: Buffer, action: ProxyAction): void {
     if (action.do === 'halve') {
       const firstHalf = chunk.subarray(0, Math.floor(chunk.length / 2));
       this.#getReceiver(channel)?.write(firstHalf);
     }
+    if (action.do === 'close') this.#getReceiver(channel)?.write(chunk);
     if (action.do === 'replace') this.#clientSocket.write(formatEmptyHttpResponse(action.status));
 
     this.#closeGracefully();
@@ -319,7 +330,12 @@ export class Pipe {
     if (this.#pendingActions.has(condition) || this.#isTerminated) return;
 
     let isUndecided = true;
-    const request = { text: chunk.toString('utf8', 0, MAX_REQUEST_TEXT_BYTES), bytes: chunk.length, index };
+    const request = {
+      text: chunk.toString('utf8', 0, MAX_REQUEST_TEXT_BYTES),
+      bytes: chunk.length,
+      connection: this.#connectionNumber,
+      index,
+    };
     void condition.decideAction(request).then((action) => {
       if (action !== null) this.#pendingActions.set(condition, action);
       isUndecided = false;

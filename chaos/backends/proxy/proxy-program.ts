@@ -15,7 +15,7 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { createInterface } from 'node:readline';
-import type { ProxyAction, LinkCondition, ProxiedRequest, Toxic } from '../../core/link.ts';
+import type { ProxyAction, LinkCondition, ProxiedRequest, RequestPosition, Toxic } from '../../core/link.ts';
 import { TcpProxy } from './proxy.ts';
 
 /** Applies a condition to the connections from some addresses to one port of the node. */
@@ -32,6 +32,8 @@ export interface ProxyRule {
   readonly toxic: Toxic;
   /** Whether the proxy sends each request to the lab, and waits for the lab to decide what happens to the request. */
   readonly asks: boolean;
+  /** Whether the proxy reports each request that gets a response. Default: false. */
+  readonly reportsResponses?: boolean;
 }
 
 /** A message from the lab to the program. */
@@ -57,7 +59,7 @@ interface Decision {
 }
 
 /** A message from the program to the lab. */
-export type ProxyReport = ConfigurationResult | HitReport | DecisionRequest;
+export type ProxyReport = ConfigurationResult | HitReport | ResponseReport | DecisionRequest;
 
 /** The program sends exactly one result for each configuration. */
 interface ConfigurationResult {
@@ -71,6 +73,13 @@ interface ConfigurationResult {
 interface HitReport {
   /** The id of the rule. */
   readonly hit: string;
+}
+
+/** Reports that the node has responded to a request. */
+interface ResponseReport {
+  readonly respondedTo: RequestPosition;
+  /** The id of the rule that wants this report. */
+  readonly rule: string;
 }
 
 /** Requests a decision from the lab about a client's request. */
@@ -217,7 +226,10 @@ function updateConditions(link: Link, nodePort: number, clientAddress: string): 
 
 /** Creates the condition of a rule. Its callbacks report hits to the lab, and request the lab's decisions. */
 function createCondition(rule: ProxyRule): LinkCondition {
-  const condition: LinkCondition = { ...rule.toxic, onHit: () => sendReport({ hit: rule.id }) };
+  const onResponse: LinkCondition['onResponse'] = (request) => {
+    if (rule.reportsResponses === true) sendReport({ respondedTo: request, rule: rule.id });
+  };
+  const condition: LinkCondition = { ...rule.toxic, onHit: () => sendReport({ hit: rule.id }), onResponse };
 
   const needsDecisions = rule.asks;
   if (!needsDecisions) return condition;

@@ -13,12 +13,13 @@ import type { ProxyCommand, ProxyReport, ProxyRule } from './proxy-program.ts';
 
 /**
  * Applies a condition to the connections from some addresses to one port of the node. `toRule` converts a route to the
- * `ProxyRule` that the program gets. In a rule, two fields replace `condition`:
+ * `ProxyRule` that the program gets. In a rule, three fields replace `condition`:
  *
  * - `toxic` is the data of the condition. The term comes from Toxiproxy.
  * - `asks` is true if the lab must decide what happens to each request of a client.
+ * - `reportsResponses` is true if the lab wants to know which requests get a response.
  */
-export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks'> {
+export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks' | 'reportsResponses'> {
   readonly condition: LinkCondition;
 }
 
@@ -91,6 +92,8 @@ export class RemoteProxy {
       condition?.onHit?.();
     }
 
+    if ('respondedTo' in report) this.#findCondition(report.rule)?.onResponse?.(report.respondedTo);
+
     // The program needs a decision about a client's request. If the route is gone, the request passes.
     if ('ask' in report) {
       const decisionId = report.ask;
@@ -131,5 +134,6 @@ export class RemoteProxy {
 function toRule(route: ProxyRoute): ProxyRule {
   const { condition, ...otherFields } = route;
   const needsDecisions = condition.decideAction !== undefined;
-  return { ...otherFields, toxic: condition, asks: needsDecisions };
+  const reportsResponses = condition.onResponse !== undefined;
+  return { ...otherFields, toxic: condition, asks: needsDecisions, reportsResponses };
 }

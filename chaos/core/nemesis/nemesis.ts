@@ -283,6 +283,8 @@ export class Nemesis {
     } catch (error) {
       const wasInjected = execution.begunAt !== null;
       if (error instanceof FaultError) this.#recordUnproven(execution, error, injectionStartedAt);
+      // An injection that restarts a node has had its effect if that node does not start again.
+      else if (!wasInjected) this.#recordPhase(execution, 'begun', injectionStartedAt);
 
       // With `survivesFailures`, an error of `lift` must reach the caller, who can then retry `heal`. So this case
       // avoids the code below, which swallows that error.

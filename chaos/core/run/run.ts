@@ -12,6 +12,7 @@ import { History } from '../history/history.ts';
 import { BackendUnavailableError, NodeStartError } from '../cluster.ts';
 import type { CloseReport, Cluster, ClusterNode, Death, LabBackend, Preparation } from '../cluster.ts';
 import { createInjector } from '../fault-kind.ts';
+import type { FaultSpec } from '../fault-spec.ts';
 import type { Injector } from '../fault-kind.ts';
 import { FaultError, FaultUnsupportedError } from '../fault.ts';
 import { isInterrupted, UncaughtError } from '../util/interrupt.ts';
@@ -24,7 +25,7 @@ import type { WorkloadClients } from '../workload.ts';
 import { Nemesis } from '../nemesis/nemesis.ts';
 import { runScheduledSteps, runChapters } from '../nemesis/schedule-runner.ts';
 import { listFaultSpecs } from '../nemesis/schedule.ts';
-import type { Schedule } from '../nemesis/schedule.ts';
+import type { Schedule, ScheduledStep } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../run-context.ts';
 import type { RunContext, Measurement } from '../run-context.ts';
 import { RUN_FORMAT_VERSION } from './results.ts';
@@ -60,6 +61,8 @@ export interface RunOptions {
   readonly reportProgress: (line: string) => void;
   /** Whether real nodes must meet their time budgets exactly. By default, more generous limits apply to them. */
   readonly strictTiming?: boolean;
+  /** Whether the run ends as soon as a node crashes. The run has failed by then, whatever follows. Default: false. */
+  readonly endsAtCrash?: boolean;
   /** Receives every operation that is added to the history. */
   readonly onOperation?: (op: Op) => void;
   /** Tells the cluster what to prepare for besides the scenario's steps, such as the faults of `runCustomSteps`. */
@@ -77,6 +80,8 @@ export interface RunOptions {
  */
 const CRASH_REPORT_DELAY_MS = 2_000;
 const CRASH_POLL_INTERVAL_MS = 50;
+/** The id of a start-up fault that is not a step of the schedule. It is far above the ids of a test's other steps. */
+const UNSCHEDULED_START_UP_STEP_ID = 9_000;
 
 /**
  * Runs the scenario, and writes all files of the run except for its reports.
@@ -137,6 +142,8 @@ class ScenarioRunner {
   #cleanUpReport: CloseReport = { leftovers: [], removed: 0 };
   /** Whether a node has exited although the target does not allow that. */
   #hasNodeCrashed = false;
+  /** Ends the steps and the clients early, if the option `endsAtCrash` applies. */
+  readonly #crashController = new AbortController();
 
   constructor(options: RunOptions) {
     const { target, scenario } = options;
@@ -210,13 +217,52 @@ class ScenarioRunner {
 
     const context = this.#createContext(cluster, injector);
     const workloads = target.workloads.flatMap((workload) => workload.open(context, schedule) ?? []);
-    const nemesis = this.#createNemesis(context, workloads, schedule);
+    const startUpSteps = this.#listStartUpSteps(schedule);
+    const laterSchedule = {
+      ...schedule,
+      steps: schedule.steps.filter((step) => !startUpSteps.includes(step)),
+    };
+    const nemesis = this.#createNemesis(context, workloads, { ...schedule, steps: startUpSteps });
     try {
       this.#assertSupported(nemesis, injector, schedule);
-      await runClients(context, workloads, () => this.#runSteps(nemesis, workloads, schedule));
+      // Custom steps replace the scenario's steps, so the recorded schedule starts without those.
+      if (this.#options.runCustomSteps !== undefined)
+        this.#writeRunPlan({ ...schedule, steps: startUpSteps });
+
+      // No workload observes these steps, because the clients cannot work before the system has started.
+      if (startUpSteps.length > 0) await runScheduledSteps(new Nemesis(context, []), startUpSteps);
+      await runClients(context, workloads, () => this.#runSteps(nemesis, workloads, laterSchedule));
+    } catch (error) {
+      const isCausedByFault = startUpSteps.length > 0 && error instanceof NotSteadyError;
+      if (!isCausedByFault) throw error;
+      throw new LimitExceededError(
+        'the system to work after a fault at its start',
+        Math.round(this.#history.now()),
+        error.symptom,
+      );
     } finally {
       for (const workload of workloads.toReversed()) await workload.close?.();
     }
+  }
+
+  /** Lists the steps that disturb the first start, whether they come from the schedule or from the preparation. */
+  #listStartUpSteps(schedule: Schedule): readonly ScheduledStep[] {
+    const { target, preparation } = this.#options;
+    const precedesClients = (spec: FaultSpec): boolean =>
+      target.faults.some((kind) => kind.name === spec.kind && kind.precedesClients === true);
+
+    const scheduledSteps = schedule.steps.filter((step) => step.do === 'fault' && precedesClients(step.spec));
+    const preparedSteps = (preparation?.faults ?? [])
+      .filter(precedesClients)
+      .map((spec, index): ScheduledStep => ({
+        id: UNSCHEDULED_START_UP_STEP_ID + index,
+        do: 'fault',
+        round: 1,
+        at: 0,
+        holdMs: 0,
+        spec,
+      }));
+    return [...scheduledSteps, ...preparedSteps];
   }
 
   #recordRunStart(): void {
@@ -263,7 +309,7 @@ class ScenarioRunner {
       history: this.#history,
       time: cluster.time ?? MACHINE_TIME,
       random: createSeededRandom(seed),
-      signal,
+      signal: AbortSignal.any([signal, this.#crashController.signal]),
       secrets: this.#secrets,
       reportProgress,
       recordMeasurement: (measurement) => this.#recordMeasurement(measurement),
@@ -271,12 +317,13 @@ class ScenarioRunner {
     };
   }
 
+  /** @param schedule Its steps are those that run before the custom steps. */
   #createNemesis(context: RunContext, workloads: readonly WorkloadClients[], schedule: Schedule): Nemesis {
     if (this.#options.runCustomSteps === undefined) return new Nemesis(context, workloads);
 
     // Custom steps are not known in advance, so schedule.json is updated as they run. That makes the run replayable.
     return new Nemesis(context, workloads, {
-      onStepsRun: (steps) => this.#writeRunPlan({ ...schedule, steps }),
+      onStepsRun: (steps) => this.#writeRunPlan({ ...schedule, steps: [...schedule.steps, ...steps] }),
     });
   }
 
@@ -298,9 +345,6 @@ class ScenarioRunner {
     schedule: Schedule,
   ): Promise<void> {
     const { runCustomSteps } = this.#options;
-    // Custom steps replace the scenario's steps, so the recorded schedule starts empty.
-    if (runCustomSteps !== undefined) this.#writeRunPlan({ ...schedule, steps: [] });
-
     try {
       if (schedule.chapters !== undefined) await runChapters(nemesis, workloads, schedule);
       else if (runCustomSteps !== undefined) await runCustomSteps(nemesis, workloads);
@@ -346,6 +390,8 @@ class ScenarioRunner {
 
     const lastLogLines = this.#secrets.redact(exitDetails.said);
     this.#history.add(LAB_EVENTS.died.createOp({ ...exitDetails, said: lastLogLines }, node));
+    if (this.#hasNodeCrashed && this.#options.endsAtCrash === true)
+      this.#crashController.abort(new Error(`${node} has crashed`));
   }
 
   #recordMeasurement(measurement: Measurement): void {

@@ -3,7 +3,7 @@
  * run still gets its own verdict. By default, the cluster is removed after a run that did not pass, because its state
  * could make the next run fail. The cluster is also replaced if one of its nodes has exited between two runs.
  */
-import type { Death } from '../cluster.ts';
+import type { Cluster, Death } from '../cluster.ts';
 import type { OpenedTarget, OpenOptions, Target } from '../target.ts';
 import type { Secrets } from '../util/secrets.ts';
 import type { Verdict } from '../verdict.ts';
@@ -28,10 +28,20 @@ export class SharedCluster {
   #onNodeExit: ((death: Death) => void) | null = null;
   #hasNodeExitedBetweenRuns = false;
   readonly #reusableVerdicts: readonly Verdict[];
+  readonly #onExitBetweenRuns: ((death: Death) => void) | undefined;
 
-  /** @param reusableVerdicts the verdicts after which the cluster is kept for the next run */
-  constructor(reusableVerdicts: readonly Verdict[] = ['pass']) {
+  /**
+   * @param reusableVerdicts the verdicts after which the cluster is kept for the next run
+   * @param onExitBetweenRuns called if a node exits while no run uses the cluster
+   */
+  constructor(reusableVerdicts: readonly Verdict[] = ['pass'], onExitBetweenRuns?: (death: Death) => void) {
     this.#reusableVerdicts = reusableVerdicts;
+    this.#onExitBetweenRuns = onExitBetweenRuns;
+  }
+
+  /** The cluster that the next run will reuse, or null if that run must start a new one. */
+  get reusableCluster(): Cluster | null {
+    return this.#hasNodeExitedBetweenRuns ? null : (this.#cachedCluster?.openedTarget.cluster ?? null);
   }
 
   /**
@@ -110,7 +120,15 @@ export class SharedCluster {
   }
 
   #handleNodeExit(death: Death): void {
-    if (this.#onNodeExit === null) this.#hasNodeExitedBetweenRuns = true;
-    else this.#onNodeExit(death);
+    if (this.#onNodeExit !== null) {
+      this.#onNodeExit(death);
+      return;
+    }
+
+    const secrets = this.#cachedCluster?.secrets;
+    // Without a cached cluster, the exit belongs to the removal of the cluster.
+    if (secrets !== undefined && !this.#hasNodeExitedBetweenRuns)
+      this.#onExitBetweenRuns?.({ ...death, said: secrets.redact(death.said) });
+    this.#hasNodeExitedBetweenRuns = true;
   }
 }

@@ -164,7 +164,7 @@ export function combineVerdicts(verdicts: readonly Verdict[]): Verdict {
 }
 
 /** Describes in one line why a checker has not passed. */
-export function summarizeCheck({ claim, verdict, detail }: RunResults['checks'][number]): string {
+function summarizeCheck({ claim, verdict, detail }: RunResults['checks'][number]): string {
   const outcome = verdict === 'fail' ? 'was violated' : 'could not be checked';
   return `the claim "${claim}" ${outcome}: ${detail}`;
 }

@@ -4,7 +4,7 @@
  * faults.
  *
  * The `explore` command and the scenario `random` combine variants at random. The `sweep` command tries each variant
- * systematically at every fault point (a message, a system call or a service) of a recorded run.
+ * systematically at every fault point (such as a message or a service) of a recorded run.
  */
 
 /** A step as a scenario file contains it, such as `{ freeze: 'leader', for: '6s' }`. */
@@ -16,8 +16,9 @@ interface Variant {
   /** The options that the variant adds to the step. */
   readonly fields?: object;
   /**
-   * Variants with a lower rank are tried first, in case the time runs out. The built-in ranks go from 1 to 14, and
-   * reflect how often a variant has revealed bugs in other systems. Default: after all variants that have a rank.
+   * Variants with a lower rank are tried first, in case the time runs out. The built-in ranks go from 1 to 40, and
+   * reflect how often a variant has revealed bugs in other systems, for the time that it takes. Default: after all
+   * variants that have a rank.
    */
   readonly rank?: number;
 }
@@ -46,10 +47,55 @@ export interface ExploreVariant extends Variant {
   readonly only?: 'explore' | 'random';
 }
 
-/** A variant that `sweep` tries once at each fault point of one type. */
+/**
+ * The kinds of fault point:
+ *
+ * - `message`: A type of message from one service to another.
+ * - `syscall`: A system call on a file.
+ * - `service`: One replica of a service.
+ * - `link`: All connections from other services to one service.
+ * - `start-up`: A message, a write or a dependency of a service that starts for the first time.
+ */
+export const POINT_KINDS = ['message', 'syscall', 'service', 'link', 'start-up'] as const;
+export type PointKind = (typeof POINT_KINDS)[number];
+
+/**
+ * What a sweep has observed about a fault point. A variant can require a trait, and so avoid pointless trials.
+ *
+ * - `response`: The message gets a response.
+ * - `http`: The message is an HTTP request to a service that the workload does not call directly.
+ * - `first-replica`: The point is the first replica of its service.
+ * - `dependency`: Other services, or the other replicas, connect to this service. Only the first replica has this
+ *   trait.
+ * - `connected`: The service has replicas, or exchanges messages with other services.
+ * - `internal`: The link's connections come from other services, and not only from the workload.
+ * - `write`: The starting service writes to a file.
+ * - `late-dependency`: The starting service needs another service.
+ */
+export const POINT_TRAITS = [
+  'response',
+  'http',
+  'first-replica',
+  'dependency',
+  'connected',
+  'internal',
+  'write',
+  'late-dependency',
+] as const;
+export type PointTrait = (typeof POINT_TRAITS)[number];
+
+/**
+ * The duration of a long fault. It exceeds the usual retry budgets, leases and session timeouts, most of which are at
+ * most 30 s. Raising it lengthens every long trial by the same time.
+ */
+export const LONG_FAULT_MS = 45_000;
+
+/** A variant that `sweep` tries once at each fault point of one kind. */
 export interface SweepVariant extends Variant {
-  /** The type of fault point at which the variant is tried. */
-  readonly point: 'message' | 'syscall' | 'service';
+  /** The kind of fault point at which the variant is tried. */
+  readonly point: PointKind;
+  /** The variant is tried only at points that have this trait. Default: at all points of its kind. */
+  readonly needs?: PointTrait;
   /** Completes the sentence "The check fails if …". */
   readonly description: string;
   /** How long the fault lasts. By default, it ends as soon as the lab has proven that it took effect. */
@@ -59,6 +105,18 @@ export interface SweepVariant extends Variant {
    * timeout.
    */
   readonly outlastsCalls?: boolean;
+  /**
+   * Whether even a sound system may need a minute to get over the fault, because of its timeouts and its back-off. Such
+   * trials run last, and get longer time limits.
+   */
+  readonly isLong?: boolean;
+  /** Whether the fault cannot be undone, so that the project must not be used for another trial. */
+  readonly isPermanent?: boolean;
+  /**
+   * Set if the fault takes effect only if the system behaves in a certain way, which it need not do. The text completes
+   * the sentence "The trial does not apply, because …".
+   */
+  readonly inapplicableReason?: string;
   /**
    * The name of the most similar variant. If the system fails with this variant but passes with the similar one, the
    * difference between the two variants is the cause of the failure.

@@ -250,6 +250,12 @@ function parseDurationMs(text: string): number {
 /** The value of a claim that has a time limit, such as `recovery: 8s`. The value `false` withdraws the claim. */
 export const Budget = z.union([z.literal(false), Duration]).optional();
 
+/** Parses a text like `5%` into a fraction like 0.05. */
+export const Percentage = z
+  .string()
+  .regex(/^(100|\d\d?(\.\d+)?)%$/, 'must be a percentage, like 5%')
+  .transform((text) => Number.parseFloat(text) / 100);
+
 /** The name of a target, a scenario, a port or a variable. Such a name is safe to use in file and image names. */
 export const Name = z
   .string()

@@ -15,3 +15,11 @@ export function findNodeVersionProblem(): string | null {
   if (majorVersion >= MIN_NODE_MAJOR_VERSION) return null;
   return `aethel-chaos needs Node 24 or newer, but this is Node ${version}. Upgrade Node.js`;
 }
+
+/** Formats a command of the lab for the user to copy. The double quotes work in POSIX shells and on Windows. */
+export function formatLabCommand(args: readonly string[]): string {
+  const quotedArgs = args.map((arg) =>
+    /^[\w./:=@\\-]+$/.test(arg) ? arg : `"${arg.replaceAll(/["$`]/g, '\\$&')}"`,
+  );
+  return [LAB_COMMAND, ...quotedArgs].join(' ');
+}

@@ -88,7 +88,7 @@ const PASS_CAVEATS: Readonly<Record<string, string>> = {
 };
 
 /** A pass needs at least this many accepted items, because fewer would prove little. */
-const MIN_ACCEPTED_ITEMS = 10;
+export const MIN_ACCEPTED_ITEMS = 10;
 
 /** Creates a checker for each claim about items that the run makes. */
 export function createItemCheckers(claims: RunClaims): readonly Checker[] {

@@ -236,6 +236,7 @@ export class CustomClients implements WorkloadClients {
         throw new NotSteadyError(
           `a call of the workload never succeeded in ${elapsedSeconds} s, although no fault had been ` +
             `injected yet. Check that the call works against the healthy system: ${this.#describeFailingCalls(0)}`,
+          `no call succeeded in ${elapsedSeconds} s: ${this.#describeFailingCalls(0)}`,
         );
 
       if (elapsedMs >= nextProgressMs) {

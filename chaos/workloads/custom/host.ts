@@ -27,6 +27,8 @@ export interface Invocation {
    * receives a handle to that node instead of the name.
    */
   readonly context: Readonly<Record<string, unknown>>;
+  /** The cluster whose nodes the function may access. A sweep runs several clusters at once. */
+  readonly clusterId?: string;
 }
 
 export interface InvocationResult {
@@ -64,13 +66,15 @@ export function createOutline(extensions: Extensions): ExtensionsOutline {
 /**
  * Creates an invoker for functions that are defined in the current process.
  *
- * @param getNode Returns a handle to the node with this name. The user's functions receive it as `context.node`.
+ * @param createNodeHandle Returns a handle to the node with this name. The user's functions receive it as
+ *   `context.node`.
  */
 export function createLocalInvoker(
   extensions: Extensions,
-  getNode: (name: string) => NodeHandle,
+  createNodeHandle: (name: string, clusterId?: string) => NodeHandle,
 ): FunctionInvoker {
-  return async ({ path, context }, signal) => {
+  return async ({ path, context, clusterId }, signal) => {
+    const getNode = (name: string): NodeHandle => createNodeHandle(name, clusterId);
     try {
       // The function is called as a method of the object that contains it, so that it can use `this`.
       let owner: object = extensions;

@@ -296,7 +296,7 @@ async function played(
 ) {
   const layout = () => ({ nodes: ['db'], servers: ['db'], services: new Map(), ports: [] });
   // The recovery needs no cool-down here.
-  const recovery = createRecoveryWorkload(20);
+  const recovery = createRecoveryWorkload({ roundMs: 20 });
   const open: typeof recovery.open = (...all) =>
     Object.assign(recovery.open(...all) ?? {}, { coolDown: undefined });
   const plain = { ...COMMON_TARGET_SCHEMA, createLayout: layout, workloads: [{ ...recovery, open }] };

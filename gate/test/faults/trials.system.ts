@@ -21,7 +21,7 @@ const EXAMPLES = listFaultExamples(LATTICE_FAULTS, {
   ports: ['p2p', 'http'],
 });
 const NEEDS_CONTAINERS =
-  /^(loss|latency|link|syscall|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
+  /^(loss|latency|link|half-open|syscall|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
 
 const engine = await connectEngine();
 const runId = `doctor-${process.pid}`;

@@ -17,6 +17,7 @@ import type { NetworkRules } from '../network-rules.ts';
 import { listReachableAddresses } from '../network-rules.ts';
 import { createPartitionPlan } from './cut.ts';
 import { createDnsPlan } from './dns.ts';
+import { HalfOpenFault } from './half-open.ts';
 import { createLossPlan } from './loss.ts';
 import { createDelayPlan, createLinkPlan } from './proxy-plans.ts';
 import type { StableEndpoint } from './proxy-plans.ts';
@@ -54,6 +55,7 @@ export function createContainerNetwork(rules: NetworkRules, hooks: NetworkHooks)
     },
     link: (linkFault, selectCondition) =>
       new RuleFault(createLinkPlan(linkFault, selectCondition, endpoints), rules),
+    halfOpen: (spec) => new HalfOpenFault(spec, rules),
     dns: (spec) => new RuleFault(createDnsPlan(spec), rules),
     findUnsupportedReason: (spec) => findUnsupportedReason?.(spec) ?? findProxyLimitation(spec, rules),
   };
@@ -63,7 +65,7 @@ export function createContainerNetwork(rules: NetworkRules, hooks: NetworkHooks)
 function findProxyLimitation(spec: FaultSpec, rules: NetworkRules): string | null {
   // A link that starts at the user's test has its proxy in the lab's own process, which has no such limitation.
   const isLinkBetweenNodes = spec.kind === 'link' && String(spec['from']) !== TEST_PROCESS;
-  const needsProxyAtNode = spec.kind === 'latency' || isLinkBetweenNodes;
+  const needsProxyAtNode = spec.kind === 'latency' || spec.kind === 'half-open' || isLinkBetweenNodes;
   if (!needsProxyAtNode) return null;
 
   // A node can reach all of its own addresses, so passing it as its own peer lists them all.

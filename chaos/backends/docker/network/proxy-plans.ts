@@ -93,6 +93,7 @@ export function createLinkPlan(
     findExpectedReach: () => null,
     proxyPart: {
       isWholeFault: true,
+      hitLimitMs: linkFault.hitLimitMs,
       imposeOnEndpoints: () => imposeConditionsOnEndpoints(endpoints, selectCountingCondition),
       // Fewer hits than the minimum do not prove the fault, so they are reported as none.
       getHitCount: () => (hitCount < minHitCount ? 0 : hitCount),
@@ -146,6 +147,14 @@ export function createDelayPlan(
     },
     measureEffect: measureDelay,
   };
+}
+
+/**
+ * Returns the port on which the proxy accepts the connections to a port of the node. It is the same in every fault,
+ * whichever of the port's roles the fault selects.
+ */
+export function getProxyPort(node: NetworkNode, port: number): number {
+  return FIRST_PROXY_PORT + listNamespacePorts(node).findIndex(([, otherPort]) => otherPort === port);
 }
 
 /**
@@ -212,9 +221,7 @@ function createProxyBlock(
     );
     if (index !== firstIndexWithRoutes) continue;
 
-    // A port of the node must get the same proxy port in every fault, whichever of its roles the fault selects.
-    const firstIndexOfPort = rolesAndPorts.findIndex(([, otherPort]) => otherPort === port);
-    const proxyPort = FIRST_PROXY_PORT + firstIndexOfPort;
+    const proxyPort = getProxyPort(node, port);
     for (const clientRoute of listRoutesToRole(role)) {
       routes.push({ ...clientRoute, id: `${clientRoute.id} ${port}`, port, listen: proxyPort });
     }

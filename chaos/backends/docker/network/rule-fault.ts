@@ -25,9 +25,10 @@ import type { CounterCheck, RulePlan, TrafficExpectation } from './rule-plan.ts'
 
 /**
  * How a proxy's hits are polled. A hit is one occasion on which the fault has affected traffic. A proxy counts its hits
- * in the lab's own memory, so it can be polled more often than the kernel's counters.
+ * in the lab's own memory, so it can be polled more often than the kernel's counters. A proxy's fault may wait for
+ * one particular message, so the limit allows for a timer that fires every ten seconds.
  */
-const PROXY_HIT_POLLING = { ...TARGET_TRAFFIC_POLLING, everyMs: 20 };
+const PROXY_HIT_POLLING = { everyMs: 20, budgetMs: 11_000 };
 
 export class RuleFault implements Fault {
   readonly name: string;
@@ -78,7 +79,7 @@ export class RuleFault implements Fault {
 
     this.#liftFromEndpoints = this.#plan.proxyPart?.imposeOnEndpoints() ?? null;
     // A fault that affects an endpoint has an effect even if no node needs rules.
-    const mayAffectNoNode = this.#liftFromEndpoints !== null;
+    const mayAffectNoNode = this.#liftFromEndpoints !== null || options.awaitsStart === true;
     return this.#rules.enforce(this.#plan, mayAffectNoNode);
   }
 
@@ -168,7 +169,11 @@ export class RuleFault implements Fault {
     const { traffic } = this.#plan;
     if (traffic === undefined) return [];
 
-    const polling = this.#isProxyOnly ? PROXY_HIT_POLLING : TARGET_TRAFFIC_POLLING;
+    const proxyPolling = {
+      ...PROXY_HIT_POLLING,
+      budgetMs: this.#plan.proxyPart?.hitLimitMs ?? PROXY_HIT_POLLING.budgetMs,
+    };
+    const polling = this.#isProxyOnly ? proxyPolling : TARGET_TRAFFIC_POLLING;
     const result = await poll(() => this.#countTargetTrafficHits(traffic), polling);
     if (result === 'excused') return [];
 

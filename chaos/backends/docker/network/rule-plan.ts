@@ -35,6 +35,8 @@ export interface RulePlan extends RuleRequirement {
 export interface ProxyPart {
   /** Whether proxies perform the whole fault. No packet is dropped then, so connection attempts would show nothing. */
   readonly isWholeFault: boolean;
+  /** How long the lab waits for the proxies to affect some traffic, if that differs from the default. */
+  readonly hitLimitMs?: number | undefined;
   /**
    * Applies the fault to the local proxies through which a user's test connects to the nodes.
    *

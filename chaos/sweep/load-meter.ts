@@ -1,0 +1,71 @@
+/**
+ * Measures how much processor time one copy of a project needs under its workload. A sweep (see ./command.ts) derives
+ * from it how many copies the machine can run at once.
+ */
+import type { TargetCluster } from '../compose/cluster.ts';
+
+/** The resources of the machine that runs the containers, which may differ from the lab's machine. */
+export interface EngineResources {
+  readonly coreCount: number;
+  readonly memoryBytes: number;
+}
+
+/** The proxies, the engine and the faults themselves add this much to the load of the nodes and the clients. */
+const OVERHEAD_FACTOR = 1.3;
+/** Even an idle copy needs this share of a core, because its containers are started, restarted and checked. */
+const MIN_CORES_PER_COPY = 0.25;
+/** An estimate for one node together with its sidecar and its proxy. */
+const MEMORY_PER_NODE_BYTES = 300 * 2 ** 20;
+const USABLE_MEMORY_SHARE = 0.5;
+/** Docker has address ranges for about 30 networks, and a copy may have several. */
+const MAX_COPIES = 8;
+
+export class LoadMeter {
+  readonly #cluster: TargetCluster;
+  readonly #startedAt = performance.now();
+  readonly #initialCpuMs: number;
+
+  private constructor(cluster: TargetCluster, initialCpuMs: number) {
+    this.#cluster = cluster;
+    this.#initialCpuMs = initialCpuMs;
+  }
+
+  static async start(cluster: TargetCluster): Promise<LoadMeter> {
+    return new LoadMeter(cluster, await readCpuTimeMs(cluster));
+  }
+
+  /** Returns how many copies can run at once, judging by the load since `start`. */
+  async computeCopyLimit(): Promise<number> {
+    const cluster = this.#cluster;
+    if (!cluster.allowsOtherCopies) return 1;
+
+    const usedCpuMs = (await readCpuTimeMs(cluster)) - this.#initialCpuMs;
+    const usedCores = usedCpuMs / (performance.now() - this.#startedAt);
+    const info = (await cluster.engine.container.dockerode.info()) as { NCPU: number; MemTotal: number };
+    return computeCopyLimit(
+      { coreCount: info.NCPU, memoryBytes: info.MemTotal },
+      usedCores,
+      cluster.nodes.length,
+    );
+  }
+}
+
+/** @param usedCores The average number of cores that one copy and its clients keep busy. */
+export function computeCopyLimit(
+  { coreCount, memoryBytes }: EngineResources,
+  usedCores: number,
+  nodeCount: number,
+): number {
+  const processorLimit = coreCount / Math.max(MIN_CORES_PER_COPY, OVERHEAD_FACTOR * usedCores);
+  const memoryLimit = (USABLE_MEMORY_SHARE * memoryBytes) / (nodeCount * MEMORY_PER_NODE_BYTES);
+  return Math.max(1, Math.floor(Math.min(processorLimit, memoryLimit, MAX_COPIES)));
+}
+
+/** Returns the processor time that the nodes and the lab, which runs the clients, have used so far. */
+async function readCpuTimeMs(cluster: TargetCluster): Promise<number> {
+  // An engine without control groups reports no statistics.
+  const nodeTimesMs = await Promise.all(cluster.nodes.map((node) => node.readCpuTimeMs().catch(() => 0)));
+  const { user: userMicroseconds, system: systemMicroseconds } = process.cpuUsage();
+  const labTimeMs = (userMicroseconds + systemMicroseconds) / 1_000;
+  return nodeTimesMs.reduce((totalMs, nodeMs) => totalMs + nodeMs, labTimeMs);
+}

@@ -1,0 +1,219 @@
+/**
+ * Groups the recorded requests of a link into message types, which a sweep (see ./command.ts) uses as fault points. The
+ * lab does not parse the project's protocols. It groups requests by their HTTP route, or else by their first words, or
+ * else by their size.
+ */
+import type { LinkEnds, ProxiedRequest } from '../core/link.ts';
+
+/** A request that a proxy has recorded. */
+export type RecordedRequest = LinkEnds &
+  ProxiedRequest & {
+    /** Whether the request was recorded after the lab had closed all connections to provoke new handshakes. */
+    readonly isAfterReconnect: boolean;
+    /** Whether the server sent data before the client's next request. */
+    hasResponse: boolean;
+  };
+
+/** The options of a link fault that select the messages of one type. */
+type MessageMatcher = { readonly http: string } | { readonly bytes: number } | { readonly match: string };
+
+export interface MessageType {
+  readonly name: string;
+  readonly matcher: MessageMatcher;
+  /** Whether these messages occur only at the start of a connection. */
+  readonly isHandshake: boolean;
+  /** Whether such a message is unlikely to occur again, so that a trial would wait for it in vain. */
+  readonly isRare: boolean;
+  /** Whether these requests get a response. A notification or a goodbye gets none. */
+  readonly hasResponse: boolean;
+  /** The readable text of one such request, or null if it has none or may contain a secret. */
+  readonly example: string | null;
+}
+
+/**
+ * For each token (a sequence of letters, digits and underscores), how many requests contain it, and on which
+ * connections. A token that is suitable for naming a message type is called a word.
+ */
+type TokenCounts = ReadonlyMap<string, { requestCount: number; readonly connections: Set<string> }>;
+
+/** A message type is named after at most this many of its first words. */
+const MAX_WORDS_IN_NAME = 3;
+const MAX_WORD_LENGTH_IN_NAME = 20;
+const MIN_WORD_LENGTH = 3;
+/** In binary data, a token counts as a word only if at least this many requests contain it. */
+const MIN_BINARY_WORD_OCCURRENCES = 3;
+/** A request counts as text if the share of its unprintable characters is smaller than this. */
+const MAX_UNPRINTABLE_SHARE = 0.25;
+const MIN_HASH_LENGTH = 32;
+/**
+ * Matches a word that may be followed by a secret. A name ends at such a word, because names appear in generated files
+ * that users commit.
+ */
+const SECRET_KEYWORD_PATTERN = /^(auth|pass|secret|token|login)/i;
+/** A name shows only this many characters of a hash, because the hash might be an access token. */
+const HASH_PREFIX_LENGTH = 6;
+/** Only this many requests at the start of a connection can belong to its handshake. */
+const MAX_HANDSHAKE_REQUESTS = 8;
+/** Matches a token that has a capital letter after a small one, as random Base64 text usually has. */
+const MIXED_CASE_PATTERN = /[a-z].*[A-Z]|[A-Z]{2}.*[a-z]/;
+const MAX_EXAMPLE_CHARS = 300;
+/** Ids and counters vary the size of encrypted messages. A size that occurred less often is unlikely to recur. */
+const MIN_SIZE_OCCURRENCES = 3;
+/** Matches the first line of an HTTP request, and captures the method and the path without the query. */
+const HTTP_REQUEST_PATTERN = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
+/**
+ * Matches a segment of a URL's path that is probably an id: it contains a digit, or `redacted`, which the lab puts in
+ * place of a secret. A version such as `v1` does not match.
+ */
+const VARIABLE_SEGMENT_PATTERN = /(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g;
+
+/** Groups the requests of one link into message types. The most frequent type comes first. */
+export function listMessageTypes(requests: readonly RecordedRequest[]): readonly MessageType[] {
+  const tokenCounts = countTokens(requests);
+  const requestsByType = Map.groupBy(requests, (request) => computeTypeName(request, tokenCounts));
+  const typeNames = [...requestsByType.keys()];
+  const groupsByFrequency = [...requestsByType].toSorted(([, a], [, b]) => b.length - a.length);
+  const hasLongConnections = !requests.every(isEarlyInConnection);
+
+  const types: MessageType[] = [];
+  for (const [name, typeRequests] of groupsByFrequency) {
+    const [sample] = typeRequests;
+    if (sample === undefined) continue;
+
+    // A type is a handshake if it occurs only early in a connection. If all connections are short, that proves nothing.
+    // The type must then also have appeared only after the lab forced a reconnect.
+    const occursOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
+    const isHandshake =
+      typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
+    // A type that appeared only after the forced reconnect, but is no handshake, is not normal traffic.
+    if (occursOnlyAfterReconnect && !isHandshake) continue;
+
+    const words = extractWords(sample, tokenCounts);
+    // A pipelining client sends its next request before the response, so a few responses are enough.
+    const hasResponse = typeRequests.some((request) => request.hasResponse);
+    const commonFields = { name, isHandshake, hasResponse, isRare: false, example: null };
+    if (findHttpRoute(sample) !== null) {
+      types.push({ ...commonFields, matcher: { http: name } });
+    } else if (words.length === 0) {
+      const isRare = !isHandshake && typeRequests.length < MIN_SIZE_OCCURRENCES;
+      types.push({ ...commonFields, matcher: { bytes: sample.bytes }, isRare });
+    } else if (!isPipelinedCombination(words, typeNames)) {
+      const matcher = { match: createMatchPattern(words, requests) };
+      types.push({ ...commonFields, matcher, example: isHandshake ? null : findExample(sample) });
+    }
+  }
+  return types;
+}
+
+/** Returns whether a request came early enough on its connection to be part of a handshake. */
+function isEarlyInConnection(request: RecordedRequest): boolean {
+  return request.index < MAX_HANDSHAKE_REQUESTS;
+}
+
+function countTokens(requests: readonly RecordedRequest[]): TokenCounts {
+  const counts = new Map<string, { requestCount: number; readonly connections: Set<string> }>();
+  for (const { text, to, connection } of requests) {
+    for (const token of new Set(text.match(/\w+/g))) {
+      const count = counts.get(token) ?? { requestCount: 0, connections: new Set() };
+      count.requestCount += 1;
+      count.connections.add(`${to} ${connection}`);
+      counts.set(token, count);
+    }
+  }
+  return counts;
+}
+
+/** Returns the printable text of a request, such as a complete query. Returns null if it may contain a secret. */
+function findExample({ text }: RecordedRequest): string | null {
+  const tokens = text.match(/\w+/g) ?? [];
+  if (tokens.some((token) => SECRET_KEYWORD_PATTERN.test(token))) return null;
+  return text
+    .replaceAll(/[^!-~]+/g, ' ')
+    .trim()
+    .slice(0, MAX_EXAMPLE_CHARS);
+}
+
+/** Returns whether the request is an HTTP request. */
+export function isHttpRequest({ text }: RecordedRequest): boolean {
+  return HTTP_REQUEST_PATTERN.test(text);
+}
+
+/** Names the type of a request after its HTTP route, or else after its first words, or else after its size. */
+function computeTypeName(request: RecordedRequest, tokenCounts: TokenCounts): string {
+  const route = findHttpRoute(request);
+  if (route !== null) return route;
+
+  const words = extractWords(request, tokenCounts);
+  if (words.length === 0) return `${request.bytes} bytes`;
+  return words.map((word) => word.slice(0, MAX_WORD_LENGTH_IN_NAME)).join(' ');
+}
+
+/** Returns a route such as `GET /v1/orders/*`, with a wildcard for each id. Returns null for other protocols. */
+function findHttpRoute({ text }: RecordedRequest): string | null {
+  const methodAndPath = HTTP_REQUEST_PATTERN.exec(text)?.[1];
+  if (methodAndPath === undefined) return null;
+  return methodAndPath.replaceAll(VARIABLE_SEGMENT_PATTERN, '*');
+}
+
+/** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids and secrets are left out. */
+function extractWords(request: RecordedRequest, tokenCounts: TokenCounts): readonly string[] {
+  const { text } = request;
+  // This removes white space, printable ASCII characters and zero bytes.
+  const unprintableCharacters = text.replaceAll(/[\s -~\0]/g, '');
+  const isText = unprintableCharacters.length < text.length * MAX_UNPRINTABLE_SHARE;
+
+  const isWord = (token: string): boolean => {
+    const occurrences = tokenCounts.get(token)?.requestCount ?? 0;
+    const connectionCount = tokenCounts.get(token)?.connections.size ?? 0;
+    // A nonce of a login is random text that only one connection sends, at its start.
+    const looksRandom = MIXED_CASE_PATTERN.test(token) || hasDigit(token);
+    const isOnlyInOneHandshake =
+      isEarlyInConnection(request) && connectionCount === 1 && occurrences < MIN_BINARY_WORD_OCCURRENCES;
+    if (looksRandom && isOnlyInOneHandshake) return false;
+    // A token with digits is usually an id. The exception is a recurring hash, such as the name of a Redis script.
+    if (hasDigit(token)) return token.length >= MIN_HASH_LENGTH && occurrences > 1;
+    if (token.length < MIN_WORD_LENGTH || token === 'redacted') return false;
+    // Encrypted data contains letters by chance, so a word in binary data must recur.
+    return isText || occurrences >= MIN_BINARY_WORD_OCCURRENCES;
+  };
+
+  const tokens = text.match(/\w+/g) ?? [];
+  const firstWords = tokens.filter(isWord).slice(0, MAX_WORDS_IN_NAME);
+  const secretKeywordIndex = firstWords.findIndex((word) => SECRET_KEYWORD_PATTERN.test(word));
+  const safeWords = secretKeywordIndex === -1 ? firstWords : firstWords.slice(0, secretKeywordIndex + 1);
+  return safeWords.map((word) => (hasDigit(word) ? word.slice(0, HASH_PREFIX_LENGTH) : word));
+}
+
+function hasDigit(token: string): boolean {
+  return /\d/.test(token);
+}
+
+/**
+ * Returns whether the words are the name of one message type, followed by the first word of another. A client that
+ * pipelines its requests sends several messages in one piece, and such a combination is not a type of its own.
+ */
+function isPipelinedCombination(words: readonly string[], typeNames: readonly string[]): boolean {
+  return words.some((word, index) => {
+    const precedingWords = words.slice(0, index).join(' ');
+    return typeNames.includes(precedingWords) && typeNames.some((name) => name.split(' ')[0] === word);
+  });
+}
+
+/**
+ * Returns a regular expression that matches the words in this order. Word boundaries make the expression harder to
+ * read, so they are added only if they change which of the link's requests match.
+ */
+function createMatchPattern(words: readonly string[], linkRequests: readonly RecordedRequest[]): string {
+  const simplePattern = words.join('.*');
+  const boundedWords = words.map((word) => {
+    // A word of this length may be the prefix of a hash, which does not end at a word boundary.
+    const endBoundary = word.length === HASH_PREFIX_LENGTH ? '' : '\\b';
+    return `\\b${word}${endBoundary}`;
+  });
+  const strictPattern = boundedWords.join('.*');
+
+  const areEquivalent = linkRequests.every(
+    ({ text }) => RegExp(simplePattern, 's').test(text) === RegExp(strictPattern, 's').test(text),
+  );
+  return areEquivalent ? simplePattern : strictPattern;
+}

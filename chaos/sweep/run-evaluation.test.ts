@@ -1,0 +1,121 @@
+/** What a finished run shows about each of its trials. */
+import type { Call } from '../core/history/call.ts';
+import type { RunResults } from '../core/run/results.ts';
+import { CATEGORIES, createMessagePoint } from '../test/support/sweep-model.ts';
+import { evaluateRun } from './run-evaluation.ts';
+import type { BegunTrial } from './run-evaluation.ts';
+
+type Check = RunResults['checks'][number];
+
+const PASSED_CHECK: Check = {
+  checker: 'limits',
+  claim: 'in time',
+  verdict: 'pass',
+  detail: '',
+  violations: [],
+};
+const UNDECIDED_CHECK: Check = {
+  ...PASSED_CHECK,
+  checker: 'no-lost-items',
+  verdict: 'unknown',
+  detail: 'no list',
+};
+
+it('passes the trials of a run whose checks have all passed', () => {
+  expect(evaluate('pass', [PASSED_CHECK])).toEqual({ passedCount: 4, suspects: undefined, problem: null });
+});
+
+it('passes no trial if a check could not decide', () => {
+  expect(evaluate('inconclusive', [UNDECIDED_CHECK])).toMatchObject({ passedCount: 0, problem: 'no list' });
+});
+
+it('passes no trial if the run ended early', () => {
+  const result = evaluate('inconclusive', [], { aborts: ['inconclusive: a call never succeeded'] });
+
+  expect(result).toMatchObject({ passedCount: 0, problem: 'a call never succeeded' });
+});
+
+it('suspects every trial from the submission of a lost item on, and keeps the results before it', () => {
+  // The item was submitted just before the fault of c began.
+  const result = evaluate('fail', [createFailedCheck('no-lost-items', 2_889), PASSED_CHECK]);
+
+  expect(result).toEqual({ passedCount: 1, suspects: 'bcd', problem: null });
+});
+
+it('keeps no result from a run that could not list its items', () => {
+  const result = evaluate('fail', [createFailedCheck('calls-end', 3_500), UNDECIDED_CHECK]);
+
+  expect(result).toMatchObject({ passedCount: 0, suspects: 'dc' });
+});
+
+it('suspects all trials before a crash, the latest first', () => {
+  expect(evaluate('fail', [createFailedCheck('stays-up', 4_500)])).toMatchObject({
+    passedCount: 0,
+    suspects: 'dcba',
+  });
+});
+
+it('quotes the error with which calls keep failing, and not the errors during the fault', () => {
+  const calls = [1, 2, 3].map((time) => createFailedCall(time, '503 ECONNREFUSED'));
+  calls.push(createFailedCall(5_000, '503 NOSCRIPT'), createFailedCall(6_000, '503 NOSCRIPT'));
+  const firstError = { text: 'error: connect ECONNREFUSED', at: 1, times: 1 };
+  const diagnosis = {
+    nodes: [{ node: 'app', isVictim: false, deaths: 0, firstError, lines: [] }],
+    links: [],
+    failedCalls: [],
+  };
+
+  const { failure } = evaluateRun(
+    createRun('fail', [createFailedCheck('recovery', 4_500)], { diagnosis }, calls),
+    CATEGORIES,
+  );
+
+  expect(failure?.evidence).toMatchObject({
+    subject: 'app.use',
+    details: ['After the fault had ended, 2 of 2 calls failed with: 503 NOSCRIPT'],
+  });
+});
+
+function evaluate(
+  verdict: RunResults['verdict'],
+  checks: readonly Check[],
+  fields: Partial<RunResults> = {},
+) {
+  const { trialResults, failure, problem } = evaluateRun(createRun(verdict, checks, fields), CATEGORIES);
+  const suspects = failure?.suspects.map((trial) => trial.point.name).join('');
+  return { passedCount: trialResults.length, suspects, problem };
+}
+
+/** Creates a run whose trials a, b, c and d begin 1, 2, 3 and 4 s after its start. */
+function createRun(
+  verdict: RunResults['verdict'],
+  checks: readonly Check[],
+  fields: Partial<RunResults>,
+  calls: Call[] = [],
+) {
+  const begunTrials = Array.from('abcd', (name, index): BegunTrial => ({
+    trial: { point: createMessagePoint(name), variant: 'lose' },
+    outcome: { status: 'passed' },
+    begunAt: 1_000 * (index + 1),
+  }));
+  const results = { verdict, checks, aborts: [], reasons: [], ...fields } as RunResults;
+  return { results, reportPath: '', begunTrials, callLog: { calls, lastHealedAt: 4_500 }, earlierTrials: [] };
+}
+
+function createFailedCheck(checker: string, at: number): Check {
+  return { ...PASSED_CHECK, checker, verdict: 'fail', violations: [{ what: 'wrong', at, node: null }] };
+}
+
+function createFailedCall(invokedAt: number, error: string): Call {
+  return {
+    process: 0,
+    f: 'app.use',
+    node: 'app',
+    input: null,
+    output: null,
+    outcome: 'info',
+    error,
+    invokedAt,
+    endedAt: invokedAt,
+  };
+}

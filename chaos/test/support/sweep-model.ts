@@ -1,0 +1,161 @@
+/**
+ * Runs the search of a sweep against a model of a project instead of containers. The model keeps its damage until the
+ * project is replaced, as a real project does.
+ */
+import { createRecoveryChecker } from '../../compose/timing-checkers.ts';
+import { POINT_KINDS } from '../../core/search/variants.ts';
+import { staysUpChecker } from '../../core/stays-up-checker.ts';
+import { CheckerCategories } from '../../explore/checker-categories.ts';
+import { BUILT_IN_FAULTS } from '../../faults/index.ts';
+import type { FaultPoint } from '../../sweep/points.ts';
+import { computeSweepVerdict, SWEEP_STATE_VERSION } from '../../sweep/state.ts';
+import type { CleanRunProfile, SweepState } from '../../sweep/state.ts';
+import { formatSweepReport } from '../../sweep/sweep-report.ts';
+import { Sweep } from '../../sweep/sweep.ts';
+import type { SweepLoopOptions } from '../../sweep/sweep.ts';
+import type { TrialResult, TrialRunRequest, TrialRunResult } from '../../sweep/trial-run.ts';
+import { getTrialKey, SweepVariants } from '../../sweep/trials.ts';
+import type { Trial } from '../../sweep/trials.ts';
+import { callClaimsWorkload } from '../../workloads/calls.ts';
+
+export const VARIANTS = new SweepVariants(BUILT_IN_FAULTS);
+
+export const CATEGORIES = new CheckerCategories([
+  createRecoveryChecker(null),
+  staysUpChecker,
+  ...callClaimsWorkload.createCheckers({ 'calls-end': 1 }),
+]);
+
+export const CLEAN_RUN_PROFILE: CleanRunProfile = {
+  slowestCallMs: 0,
+  failureShare: 0,
+  startMs: 5_000,
+  copyLimit: 1,
+  needsNewProjects: false,
+  benefitsFromSnapshot: false,
+};
+
+/**
+ * Decides what a trial does to the modelled project.
+ *
+ * @param history The keys of the trials since the project's start. The current trial is the last.
+ * @returns `passed`, `not reached`, `undecided` for a run that ends without a result, or the name of a failing checker.
+ */
+export type ProjectModel = (history: readonly string[], request: TrialRunRequest) => string;
+
+export interface ModelSweepOptions extends Partial<SweepLoopOptions> {
+  /** The state to resume. By default, the sweep is new, and has the message points `a` to `e`. */
+  readonly state?: SweepState;
+  readonly acceptedPoints?: readonly string[];
+}
+
+/** The modelled time that one trial takes. */
+const TRIAL_MS = 1_000;
+
+export function createMessagePoint(name: string): FaultPoint {
+  return { kind: 'message', name, victim: 'db', aim: {}, traits: ['response'] };
+}
+
+export function createSweepState(points = Array.from('abcde', createMessagePoint)): SweepState {
+  const emptyLists = { unrecordedServices: [], findings: [], callErrors: [], omissions: [], notes: [] };
+  const header = { version: SWEEP_STATE_VERSION, target: 'shop', seed: 1 } as const;
+  return { ...header, ...emptyLists, profile: CLEAN_RUN_PROFILE, points, outcomes: {} };
+}
+
+/** Runs a sweep to its end. If a run rejects, the error is returned as `error`, as the command reports it too. */
+export async function sweepModel(model: ProjectModel, options: ModelSweepOptions = {}) {
+  const { state = createSweepState(), acceptedPoints = [], ...loopOptions } = options;
+  const projects = new ModelledProjects(model);
+  const progressLines: string[] = [];
+
+  const sweep = new Sweep(state, {
+    isSelected: () => true,
+    variants: VARIANTS,
+    categories: CATEGORIES,
+    repeats: 5,
+    failFast: false,
+    jobs: 1,
+    budgetMs: Infinity,
+    getElapsedMs: () => projects.executedKeys.length * TRIAL_MS,
+    runTrials: (request) => projects.runTrials(request),
+    recordStartUp: null,
+    cancelRuns: () => undefined,
+    saveState: () => undefined,
+    reportProgress: (line) => progressLines.push(line),
+    ...loopOptions,
+  });
+  const error = await sweep.run().catch((reason: unknown) => reason);
+
+  const { trials, unrecordedServices, problems } = sweep;
+  const progress = { state, trials, unrecordedServices, acceptedPoints };
+  const verdict = computeSweepVerdict(progress);
+  const coverage = { ...progress, variants: VARIANTS, claimNames: [], selectedKinds: POINT_KINDS };
+  const report = { ...coverage, verdict, problems, instructionsByFinding: new Map() };
+  return {
+    sweep,
+    state,
+    verdict,
+    error,
+    projects,
+    progressLines,
+    report,
+    text: formatSweepReport(report).join('\n'),
+  };
+}
+
+class ModelledProjects {
+  /** The keys of all trials that have run, in their order. */
+  readonly executedKeys: string[] = [];
+  startCount = 0;
+  maxConcurrentRuns = 0;
+  readonly #model: ProjectModel;
+  /** The history of each running project that no run uses. */
+  readonly #idleHistories: Trial[][] = [];
+  #concurrentRuns = 0;
+
+  constructor(model: ProjectModel) {
+    this.#model = model;
+  }
+
+  async runTrials(request: TrialRunRequest): Promise<TrialRunResult> {
+    const reusedHistory = request.project === 'any' ? this.#idleHistories.pop() : undefined;
+    if (reusedHistory === undefined) this.startCount += 1;
+    const history = reusedHistory ?? [];
+
+    this.#concurrentRuns += 1;
+    this.maxConcurrentRuns = Math.max(this.maxConcurrentRuns, this.#concurrentRuns);
+    await new Promise(setImmediate);
+    this.#concurrentRuns -= 1;
+
+    const result = this.#execute(request, history);
+    if (result.failure === null && result.problem === null) this.#idleHistories.push(history);
+    return { ...result, hadEmptyProject: request.project === 'empty' };
+  }
+
+  /** A failure ends its run at once, so that none of the run's trials has passed. */
+  #execute(request: TrialRunRequest, history: Trial[]): Omit<TrialRunResult, 'hadEmptyProject'> {
+    const trialResults: TrialResult[] = [];
+
+    for (const [index, trial] of request.trials.entries()) {
+      history.push(trial);
+      this.executedKeys.push(getTrialKey(trial));
+      const status = this.#model(history.map(getTrialKey), request);
+
+      if (status === 'undecided')
+        return { trialResults: [], failure: null, problem: 'a call never succeeded: 401' };
+      if (status === 'passed' || status === 'not reached') {
+        trialResults.push({ outcome: { status }, callErrors: [`use: error of ${trial.variant}`] });
+        continue;
+      }
+
+      const evidence = { checker: status, symptom: status, subject: null, details: [], report: '' };
+      const suspects = [...new Set(request.trials.slice(0, index + 1))].toReversed();
+      return {
+        trialResults: [],
+        failure: { evidence, failedCheckers: [status], suspects, history },
+        problem: null,
+      };
+    }
+    return { trialResults, failure: null, problem: null };
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * `sweep` on the small applications in ./cases, each of which imitates a public bug report and has a sound twin. The
+ * sweep gets default settings and no hint. All of it takes about an hour.
+ */
+import path from 'node:path';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { findLocalBaseImage } from '../../chaos/backends/docker/image.ts';
+import { docker } from '../../chaos/test/support/docker.ts';
+import { lab, ROOT, scratch } from '../../chaos/test/targets/lab.ts';
+
+const SWEEP = ['sweep', '--target', 'test/sweep/cases/target.yml', '--out', path.join(scratch, 'resilience')];
+
+/** The finding of each case. S10 is missing, because it needs an error of the database. */
+const FINDINGS = {
+  S01: /^No recovery: .* when the service .*\[server\]\.\n.*\n.*NOSCRIPT/m,
+  S02: /^(Hanging call|No recovery): .* when the connection closes after the response \[.*select now/m,
+  S05: /^No recovery: .* when every connection is closed at its next request, for 45 s/m,
+  S06: /^Hanging call: .* when the open connections go silent for ever/m,
+  S07: /^No recovery: .* when a .* the start \[app (starts before server|→ server: show timezone)\]/m,
+  S09: /^Lost item: .* the response (is )?(503|429) \[app → server: POST \/events\/\*\]/m,
+  S13: /^No recovery: .* when the service is down for 45 s \[server\]/m,
+  S14: /^No recovery: calls of s14.use keep failing when .*server/m,
+  S16: /^Lost item: .* when (the response is lost \[app → server: spop|the service is killed \[app\])/m,
+  S17: /^Crash: app exits when .* \[app: write \/data\/settings\]/m,
+  S20: /^Crash: app exits when .* \[(app → server: GET \/(prices|rates)\/\*|server)\]/m,
+};
+
+beforeAll(async () => {
+  const baseImage = await findLocalBaseImage(await connectEngine());
+  const baseArguments = baseImage === null ? [] : ['--build-arg', `BASE=${baseImage}`];
+  await docker([
+    'build',
+    '--network',
+    'host',
+    ...baseArguments,
+    '-t',
+    'sweep-cases',
+    `${ROOT}test/sweep/cases`,
+  ]);
+});
+
+it.each(Object.entries(FINDINGS))('finds %s and names its fault', async (CASE, finding) => {
+  expect(await lab(1, [...SWEEP, '--fail-fast'], { CASE, BUG: '1' })).toMatch(finding);
+});
+
+// Twins that use the same server share a project. The twin of S01 has another real bug, so it is left out.
+it.each(['S09,S14,S17,S20', 'S02,S06,S07', 'S05,S13', 'S16'])('passes the twins of %s', async (CASE) => {
+  expect(await lab(0, SWEEP, { CASE })).toContain('verdict: PASS');
+});

@@ -1,0 +1,83 @@
+// What the cases share: their selection, sound clients, and a small HTTP server.
+const fs = require('node:fs');
+const http = require('node:http');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+const folder = `${__dirname}/../cases`;
+const bug = Boolean(process.env.BUG);
+const log = (error) => console.error(`error: ${error.message || error.code}`);
+const lib = (name) => require(name.replace('@', '-'));
+
+const cases = () =>
+  process.env.CASE.split(',').map((id) => ({
+    name: id.toLowerCase(),
+    ...require(`${folder}/${fs.readdirSync(folder).find((file) => file.startsWith(id))}`),
+  }));
+
+async function retry(work) {
+  for (; ; await sleep(300))
+    try {
+      return await work();
+    } catch (error) {
+      log(error);
+    }
+}
+
+async function loop(ms, work) {
+  for (; ; await sleep(ms)) await work().catch(log);
+}
+
+// Sound clients. Each gives up on a call after 5 s.
+const pool = (options) =>
+  new (lib('pg@8.23.1').Pool)({ query_timeout: 5000, connectionTimeoutMillis: 5000, ...options })
+    .on('error', log)
+    .on('connect', (client) => client.on('error', log));
+
+const redis = (options) =>
+  new (lib('ioredis@5.11.1'))({
+    host: 'server',
+    port: 5000,
+    commandTimeout: 5000,
+    socketTimeout: 5000,
+    connectTimeout: 2000,
+    retryStrategy: () => 300,
+    disableClientInfo: true,
+    enableReadyCheck: false,
+    ...options,
+  }).on('error', log);
+
+const agent = new http.Agent({ keepAlive: true });
+
+async function request(method, path, ms = 5000) {
+  const options = { method, agent, signal: AbortSignal.timeout(ms) };
+  const response = await new Promise((resolve, reject) => {
+    http.request(`http://server:5000${path}`, options, resolve).on('error', reject).end();
+  });
+  const parts = await response.toArray();
+  return { status: response.statusCode, text: parts.join('') };
+}
+
+async function ask(...given) {
+  const { status, text } = await request(...given);
+  if (status !== 200) throw new Error(`status ${status}`);
+  return JSON.parse(text);
+}
+
+/** Responds with the JSON of what `handle(parts of the path)` returns, or with 503. */
+function serve(port, handle) {
+  async function respond({ url }, response) {
+    try {
+      response.end(JSON.stringify((await handle(...url.split('/').slice(1))) ?? null));
+    } catch (error) {
+      response.writeHead(503).end(String(error));
+    }
+  }
+
+  return http
+    .createServer({ keepAliveTimeout: 120_000 }, (incoming, response) => {
+      void respond(incoming, response);
+    })
+    .listen(port);
+}
+
+module.exports = { ask, bug, cases, lib, log, loop, pool, redis, request, retry, serve, sleep };
