@@ -2,9 +2,11 @@
  * Undoes the faults in the containers of a run whose lab process has died. The reaper (../reaper-process.ts), which
  * outlives the lab for this purpose, is the only caller.
  */
+import type { ContainerRuntimeClient } from 'testcontainers';
 import { TABLE_PREFIX } from './nft.ts';
 import { connectEngine, executeIn, listRunResources } from './engine.ts';
 import type { Container } from './engine.ts';
+import { resumeContainer } from './resume.ts';
 
 /**
  * This script runs in every container of the run, and has three steps:
@@ -25,11 +27,15 @@ export async function undoContainerFaults(runId: string): Promise<void> {
 
   const containerResources = resources.filter((resource) => resource.kind === 'container');
   const containers = containerResources.map(({ id }) => engine.container.dockerode.getContainer(id));
-  await Promise.allSettled(containers.map(undoFaultsInContainer));
+  await Promise.allSettled(containers.map((container) => undoFaultsInContainer(engine, runId, container)));
 }
 
-async function undoFaultsInContainer(container: Container): Promise<void> {
+async function undoFaultsInContainer(
+  engine: ContainerRuntimeClient,
+  runId: string,
+  container: Container,
+): Promise<void> {
   const inspection = await container.inspect();
-  if (inspection.State.Paused) await container.unpause();
+  if (inspection.State.Paused) await resumeContainer(engine, runId, container.id);
   await executeIn(container, ['sh', '-c', UNDO_FAULTS_SCRIPT]);
 }

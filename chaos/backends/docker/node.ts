@@ -38,6 +38,7 @@ import type { ProcStat } from '../proc-stat.ts';
 import { Tunnel } from '../proxy/tunnel.ts';
 import { changeFiles } from '../state.ts';
 import { runWithProcessAccess } from './process-access.ts';
+import { resumeContainer } from './resume.ts';
 import { cloneContainer } from './clone.ts';
 import type { ContainerChanges } from './clone.ts';
 import {
@@ -594,7 +595,12 @@ export class ContainerNode implements NetworkNode, ClusterNode {
    */
   abandon(): Promise<void> {
     this.#isAbandoned = true;
-    return this.#operationQueue.run(async () => this.#tunnel?.close());
+    return this.#operationQueue.run(async () => {
+      // The removal of a paused container can get stuck in the same way as its resumption. An error means that the
+      // container is gone already.
+      await this.#resumeIfFrozen().catch(() => undefined);
+      await this.#tunnel?.close();
+    });
   }
 
   /** Returns the part of a log that explains why the node has exited. By default, this is the end of the log. */
@@ -743,7 +749,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
 
   async #resumeIfFrozen(): Promise<number> {
     if (this.#state === 'frozen') {
-      if (this.#freezeMethod === 'cgroup') await this.#container.unpause();
+      const { engine, runId } = this.context;
+      if (this.#freezeMethod === 'cgroup') await resumeContainer(engine, runId, this.#containerId);
       else await this.runInside('kill -CONT -1');
       this.#state = 'running';
     }
