@@ -13,4 +13,7 @@ const pool = new Pool({
 pool.on('connect', (client) => client.on('error', () => {}));
 if (!bug('idle-error')) pool.on('error', log('idle client'));
 
-module.exports = { bug, log, pool, redis: { host: 'redis', retryStrategy: () => 300 } };
+// Without `socketTimeout`, ioredis keeps a half-open connection for many minutes, however many commands time out.
+const redis = { host: 'redis', retryStrategy: () => 300, socketTimeout: 2500 };
+
+module.exports = { bug, log, pool, redis };
