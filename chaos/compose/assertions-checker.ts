@@ -47,11 +47,12 @@ function evaluateCalls(calls: readonly Call[]): Finding {
 
   const [undecidedCall] = undecidedCalls;
   if (assertionCalls.length === 0 && undecidedCall !== undefined) {
-    return createUnknownFinding(
+    const finding = createUnknownFinding(
       `the command failed with what looks like an assertion: "${undecidedCall.error}". If this is a bug, name it ` +
         'with --assertion, or with `assertion` in the target file. If it may happen during a fault, name it with ' +
         '--expected-error, or with `expected-error`',
     );
+    return { ...finding, numbers: { unnamed: undecidedCalls.length } };
   }
 
   const violations = assertionCalls.map(({ error, invokedAt, node }) => ({

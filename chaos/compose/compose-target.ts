@@ -63,6 +63,7 @@ export function createComposeTarget(description: TargetDescription, stableTimes?
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
     explicitClaims: Object.keys(description.claims),
     hasCommand: description.command !== undefined,
+    hasJunitFile: description.junit !== undefined,
     formatBuilder: (nodeCount) =>
       formatBuilderCode(description.file, schema.createLayout(nodeCount), nodeCount),
     parse: (source, { file, nodes }) =>

@@ -34,9 +34,9 @@ const STARTED_NODES_LIMIT_MS = 20_000;
 const POLL_INTERVAL_MS = 200;
 
 export class HeldStart implements PendingStart {
+  readonly signal: AbortSignal;
   readonly #cluster: StartingCluster;
   readonly #project: Project;
-  readonly #signal: AbortSignal;
   readonly #restartCountByNode = new Map<string, number>();
   /** For each service, a promise that resolves when its containers have been started. */
   readonly #startsByService = new Map<string, Promise<void>>();
@@ -45,7 +45,7 @@ export class HeldStart implements PendingStart {
   constructor(cluster: StartingCluster, project: Project, signal: AbortSignal) {
     this.#cluster = cluster;
     this.#project = project;
-    this.#signal = signal;
+    this.signal = signal;
   }
 
   /** Whether `complete` has not been called yet. */
@@ -69,7 +69,7 @@ export class HeldStart implements PendingStart {
     await pollUntilNoProblem(findProblem, {
       everyMs: POLL_INTERVAL_MS,
       budgetMs: STARTED_NODES_LIMIT_MS,
-      signal: this.#signal,
+      signal: this.signal,
     });
   }
 
@@ -130,7 +130,7 @@ export class HeldStart implements PendingStart {
     const problem = await pollUntilNoProblem(findProblem, {
       everyMs: POLL_INTERVAL_MS,
       budgetMs,
-      signal: this.#signal,
+      signal: this.signal,
     });
     if (problem !== null) throw new NodeStartError(serviceName, problem, '');
   }
@@ -138,7 +138,7 @@ export class HeldStart implements PendingStart {
   async #waitUntilExited(serviceName: string): Promise<void> {
     const timeout = AbortSignal.timeout(await this.#cluster.readStartLimitMs());
     const exits = waitForAll(this.#listContainers(serviceName).map((container) => container.wait()));
-    await raceWithAbort(exits, AbortSignal.any([this.#signal, timeout]));
+    await raceWithAbort(exits, AbortSignal.any([this.signal, timeout]));
   }
 
   #listNodes(serviceName: string): readonly TargetNode[] {

@@ -68,6 +68,8 @@ export interface Cluster {
 
 /** The rest of a cluster's first start. */
 export interface PendingStart {
+  /** Aborted when the run is interrupted. */
+  readonly signal: AbortSignal;
   /** Returns whether the node is ready to serve requests. */
   isReady(nodeName: string): Promise<boolean>;
   /**

@@ -75,6 +75,8 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly explicitClaims?: readonly string[];
   /** True if one workload is a shell command of the user, such as `npm test`. */
   readonly hasCommand?: boolean;
+  /** True if that command reports its failures in a JUnit file, so that only one command can run at a time. */
+  readonly hasJunitFile?: boolean;
 
   /**
    * Parses a scenario for this target.

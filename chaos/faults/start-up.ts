@@ -158,9 +158,10 @@ function disturbStart(
   cluster: Cluster,
 ): Promise<readonly EvidenceCheck[]> {
   const { late, to, call, file } = spec;
+  const { signal } = requireCapability(cluster.pendingStart);
   if (late !== undefined)
-    return startWithout(selectNodes(late, cluster), nodes, spec.by ?? DEFAULT_LATENESS_MS);
-  if (to !== undefined) return startWithBrokenMessage({ ...spec, to }, nodes, cluster);
+    return startWithout(selectNodes(late, cluster), nodes, spec.by ?? DEFAULT_LATENESS_MS, signal);
+  if (to !== undefined) return startWithBrokenMessage({ ...spec, to }, nodes, cluster, signal);
 
   const fileCall = { call: requireCapability(call), file: requireCapability(file) };
   // Only the first replica is killed. The cluster starts the others when it completes its start.
@@ -176,13 +177,14 @@ async function startWithout(
   dependencies: readonly ClusterNode[],
   nodes: readonly ClusterNode[],
   latenessMs: number,
+  signal: AbortSignal,
 ): Promise<readonly EvidenceCheck[]> {
   await waitForAll(dependencies.map((node) => node.stop()));
   await waitForAll(nodes.map((node) => node.start()));
 
   const checkGivenUp = async (): Promise<true | null> =>
     nodes.every(({ state }) => state === 'stopped') ? true : null;
-  await poll(checkGivenUp, { everyMs: EXIT_POLL_INTERVAL_MS, budgetMs: latenessMs });
+  await poll(checkGivenUp, { everyMs: EXIT_POLL_INTERVAL_MS, budgetMs: latenessMs, signal });
 
   const pendingChecks = dependencies.map(async (node) => {
     const { state } = await node.readStatus();
@@ -195,6 +197,7 @@ async function startWithBrokenMessage(
   spec: StartUpSpec & { readonly to: readonly string[] },
   nodes: readonly ClusterNode[],
   cluster: Cluster,
+  signal: AbortSignal,
 ): Promise<readonly EvidenceCheck[]> {
   const { nodes: senders, to: receivers, ...options } = spec;
   const linkFault = link.create({ ...options, kind: 'link', nodes: receivers, from: senders }, cluster);
@@ -205,11 +208,14 @@ async function startWithBrokenMessage(
 
     // Each collection of evidence waits a few seconds for the message.
     let checks: readonly EvidenceCheck[] = [];
-    await poll(async () => {
-      const evidence = await linkFault.collectEvidence();
-      checks = evidence.checks;
-      return evidence.ok ? true : null;
-    }, MESSAGE_POLLING);
+    await poll(
+      async () => {
+        const evidence = await linkFault.collectEvidence();
+        checks = evidence.checks;
+        return evidence.ok ? true : null;
+      },
+      { ...MESSAGE_POLLING, signal },
+    );
     return checks;
   } finally {
     await linkFault.lift();

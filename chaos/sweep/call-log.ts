@@ -76,6 +76,19 @@ export function getSlowestCallMs(calls: readonly Call[]): number {
   return Math.round(calls.reduce((slowestMs, call) => Math.max(slowestMs, call.endedAt - call.invokedAt), 0));
 }
 
+/**
+ * Returns the share of failures, from 0 to 1, of the kind of call that fails most often. A refusal, such as "sold out",
+ * has the outcome `fail`, and counts neither as a failure nor as a success.
+ */
+export function computeWorstFailureShare(calls: readonly Call[]): number {
+  const countedCalls = calls.filter((call) => call.outcome !== 'fail');
+  const shares = Array.from(
+    Map.groupBy(countedCalls, (call) => call.f).values(),
+    (sameCalls) => sameCalls.filter((call) => call.outcome === 'info').length / sameCalls.length,
+  );
+  return Math.max(0, ...shares);
+}
+
 /** Cuts a text that is too long, and marks the cut. */
 export function shorten(text: string, maxChars: number): string {
   return text.length > maxChars ? `${text.slice(0, maxChars - 1)}…` : text;

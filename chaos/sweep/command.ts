@@ -18,7 +18,6 @@ import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { SweepOptions, SweepResult } from '../api/types.ts';
 import { NotSteadyError } from '../core/run-context.ts';
-import { listCheckers } from '../core/run/history-evaluator.ts';
 import { RUN_FILES, makeRunDirectory, createRunId, writeJson } from '../core/run/run-directory.ts';
 import { POINT_KINDS } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
@@ -26,8 +25,6 @@ import { getErrorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { formatLabCommand } from '../core/util/program.ts';
 import { UsageError } from '../core/util/usage-error.ts';
-import { CheckerCategories } from '../explore/checker-categories.ts';
-import { createEmptyScenario } from '../explore/failure-files.ts';
 import type { CommonScenarioFields } from '../explore/failure-files.ts';
 import type { SweepCoverage } from './coverage.ts';
 import { formatFindingHeadline, listFindingSteps } from './finding-text.ts';
@@ -94,6 +91,12 @@ class SweepCommand {
 
   constructor(target: Target, options: SweepCommandOptions) {
     const { nodes, resume: resumeDirectory, reportProgress } = options;
+    if ((options.jobs ?? 1) > 1 && target.hasJunitFile === true)
+      throw new UsageError(
+        'with several jobs, all copies of the command would write the same JUnit file. Use one job, or name the ' +
+          'failed assertions with --assertion instead of --junit',
+      );
+
     this.#target = target;
     this.#options = options;
     this.#variants = new SweepVariants(target.faults);
@@ -123,9 +126,7 @@ class SweepCommand {
     try {
       await this.#recordAndSearch();
     } catch (error) {
-      // A report is still written if the project does not work without faults, or if the sweep was cut short.
-      if (error instanceof NotSteadyError) this.#problems.push(...error.message.split('\n'));
-      else if (!this.#options.signal.aborted && !this.#deadline.aborted) throw error;
+      this.#handleError(error);
     } finally {
       this.#cancelRuns();
       leftovers = await this.#pool.close();
@@ -137,6 +138,19 @@ class SweepCommand {
           "lab's `clean` command to remove the remaining resources",
       );
     return this.#writeReport({ hasLeftovers: leftovers.length > 0 });
+  }
+
+  /** Rethrows the error unless the sweep was cut short, the project does not work, or there are findings to report. */
+  #handleError(error: unknown): void {
+    if (error instanceof NotSteadyError) {
+      this.#problems.push(...error.message.split('\n'));
+      return;
+    }
+    if (this.#options.signal.aborted || this.#deadline.aborted) return;
+
+    const hasBug = this.#search?.state.findings.some(isBug) ?? false;
+    if (!hasBug || error instanceof UsageError) throw error;
+    this.#problems.push(`The sweep has stopped because of an error: ${getErrorMessage(error)}`);
   }
 
   async #recordAndSearch(): Promise<void> {
@@ -182,16 +196,7 @@ class SweepCommand {
   #createSearch(state: SweepState, recorder: Recorder, jobs: number): Sweep {
     const options = this.#options;
     const variants = this.#variants;
-    const target = this.#target;
-    const emptyScenario = createEmptyScenario(
-      target,
-      this.#limits.createTrialFields(state.profile, { isLong: false }),
-      {
-        file: 'sweep',
-        nodes: options.nodes,
-      },
-    );
-    const categories = new CheckerCategories(listCheckers(target, emptyScenario));
+    const { categories } = this.#limits;
 
     const runner = new TrialRunner({
       settings: this.#settings,
@@ -231,7 +236,9 @@ class SweepCommand {
   }
 
   #checkResumption(state: SweepState, sweep: Sweep): void {
-    if (!sweep.hasWorkLeft)
+    // Accepting a point changes the verdict of a sweep that has no work left.
+    const acceptsPoints = (this.#options.acceptUnreached ?? []).length > 0;
+    if (!sweep.hasWorkLeft && !acceptsPoints)
       throw new UsageError(
         `the sweep in ${this.#settings.resultsDirectory} has already run all selected trials. Omit --resume to ` +
           'start a new sweep.',
@@ -352,8 +359,10 @@ function isTrialSelected(trial: Trial, options: SweepOptions): boolean {
   const isKindSelected = selectedKinds?.includes(trial.point.kind) ?? true;
   if (!isKindSelected) return false;
 
+  // The trials of a message stay together, because each of them helps to show that the message can be reached.
+  const shardKey = trial.point.kind === 'message' ? trial.point.name : getTrialKey(trial);
   // Shards are numbered from 1.
-  return crc32(getTrialKey(trial)) % shard.count === shard.index - 1;
+  return crc32(shardKey) % shard.count === shard.index - 1;
 }
 
 /**

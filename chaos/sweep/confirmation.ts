@@ -5,7 +5,7 @@
  * 1. The most likely suspect alone.
  * 2. Each other suspect alone.
  * 3. One suspect several times in a row, which reveals damage that accumulates or that occurs by chance.
- * 4. The trials that the project had gone through, shrunk to the fewest that still fail.
+ * 4. All trials that the project had gone through, shrunk to the fewest that still fail.
  *
  * A failure is dismissed only if every candidate has really run, and has passed all checks.
  */
@@ -15,21 +15,30 @@ import {
   MIN_RELIABLE_FAILURE_RATE,
 } from '../core/search/reproducer.ts';
 import { waitForAll } from '../core/util/promises.ts';
-import type { Reproduction, SweepFinding } from './state.ts';
+import type { CheckerCategories } from '../explore/checker-categories.ts';
+import type { Reproduction, StrayFailure, SweepFinding } from './state.ts';
 import type { ProjectChoice, RunFailure, TrialExecutor, TrialRunResult } from './trial-run.ts';
 import { getTrialKey } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
 
 export interface ConfirmationOptions {
   readonly variants: SweepVariants;
+  readonly categories: CheckerCategories;
   readonly runTrials: TrialExecutor;
   /** How often failing steps are run to measure how reliably they fail. */
   readonly repeats: number;
   /** Returns whether a trial's point is reached only on a project with empty volumes. */
   readonly needsEmptyProject: (trial: Trial) => boolean;
+  /** Receives each failure that the finding may not cover in the end. */
+  readonly onStrayFailure: (trials: readonly Trial[], failure: StrayFailure) => void;
   /** Called whenever the finding has changed. */
   readonly onChange: () => void;
   readonly reportProgress: (line: string) => void;
+}
+
+/** A run of a confirmation. It has passed only if it injected its suspects' faults, and ran all checks afterwards. */
+interface Attempt extends TrialRunResult {
+  readonly verdict: 'pass' | 'fail' | 'inconclusive';
 }
 
 /**
@@ -39,8 +48,6 @@ export interface ConfirmationOptions {
 const MAX_REPETITIONS = 12;
 /** A sequence of repetitions is never shortened below this length, because an early failure may have been chance. */
 const MIN_REPETITIONS = 3;
-/** At most this many of the trials before a failure are replayed. */
-const MAX_HISTORY_LENGTH = 24;
 const MAX_SHRINKING_RUNS = 12;
 
 export class Confirmation {
@@ -106,17 +113,15 @@ export class Confirmation {
   async #tryHistory(): Promise<void> {
     const { history, seed } = this.#finding;
     // A fault at the start can only be the first step.
-    const steps = history
-      .slice(-MAX_HISTORY_LENGTH)
-      .filter((trial, index) => index === 0 || trial.point.kind !== 'start-up');
+    const steps = history.filter((trial, index) => index === 0 || trial.point.kind !== 'start-up');
     if (steps.length < 2) return;
 
     const result = await this.#run(steps, 'empty');
     if (result.failure === null) return;
 
-    const toAttempt = (attemptResult: TrialRunResult) => ({
+    const toAttempt = (attemptResult: Attempt) => ({
       result: attemptResult,
-      verdict: toVerdict(attemptResult),
+      verdict: attemptResult.verdict,
       failedCheckers: attemptResult.failure?.failedCheckers ?? [],
     });
     const reproducer = new FailureReproducer({
@@ -143,24 +148,28 @@ export class Confirmation {
    *
    * @param firstRun One run of these steps on empty volumes, which counts as the first repetition.
    */
-  async #measure(
-    steps: readonly Trial[],
-    firstRun: Promise<TrialRunResult>,
-  ): Promise<readonly TrialRunResult[]> {
-    const { repeats, needsEmptyProject, onChange } = this.#options;
+  async #measure(steps: readonly Trial[], firstRun: Promise<Attempt>): Promise<readonly Attempt[]> {
+    const { categories, repeats, needsEmptyProject, onChange } = this.#options;
     const finding = this.#finding;
-    const earlier = { evidence: finding.evidence, reproduction: finding.reproduction };
-    const results: TrialRunResult[] = [];
+    const earlier = {
+      evidence: finding.evidence,
+      reproduction: finding.reproduction,
+      isProof: finding.isProof,
+    };
+    const results: Attempt[] = [];
     let contrast: Reproduction['contrast'] = null;
 
     const updateFinding = (): void => {
       const measured = summarizeRuns(steps, results, contrast);
       const earlierRate = earlier.reproduction === null ? 0 : computeFailureRate(earlier.reproduction);
+      const isProof = measured !== null && !categories.mayBeNoise(measured.evidence.checker);
       const isBetter = measured !== null && computeFailureRate(measured.reproduction) > earlierRate;
-      Object.assign(finding, isBetter ? measured : earlier);
+      // An exceeded time limit never replaces a crash or lost data, because that could turn a bug into a suspicion.
+      const isWeaker = earlier.isProof && !isProof;
+      Object.assign(finding, isBetter && !isWeaker ? { ...measured, isProof } : earlier);
       onChange();
     };
-    const countRun = async (run: Promise<TrialRunResult>): Promise<void> => {
+    const countRun = async (run: Promise<Attempt>): Promise<void> => {
       results.push(await run);
       updateFinding();
     };
@@ -187,38 +196,77 @@ export class Confirmation {
     const controlTrial = trial === undefined ? null : variants.findControlTrial(trial);
     if (controlTrial === null || new Set(steps.map(getTrialKey)).size > 1) return null;
 
-    const { trialResults, failure, problem } = await runTrials({
-      trials: repeatTrial(controlTrial, Math.max(repeats, steps.length)),
+    const trials = repeatTrial(controlTrial, Math.max(repeats, steps.length));
+    const result = await runTrials({
+      trials,
       seed: this.#finding.seed,
       project: needsEmptyProject(controlTrial) ? 'empty' : 'new',
       isConfirmation: true,
     });
-    const passedCount = trialResults.filter(({ outcome }) => outcome.status === 'passed').length;
-    if (failure !== null || problem !== null || passedCount < steps.length) return null;
+    this.#reportStrayFailure(trials, result);
+
+    const passedCount = countInjectedFaults(result);
+    if (result.failure !== null || result.problem !== null || passedCount < steps.length) return null;
     return { description: variants.getVariant(controlTrial).description, passedCount };
   }
 
   /** Runs the steps once. A run that neither fails nor passes leaves a doubt, which prevents a dismissal. */
-  async #run(trials: readonly Trial[], project: ProjectChoice): Promise<TrialRunResult> {
+  async #run(trials: readonly Trial[], project: ProjectChoice): Promise<Attempt> {
     const { runTrials, variants, reportProgress } = this.#options;
     const result = await runTrials({ trials, seed: this.#finding.seed, project, isConfirmation: true });
+    this.#reportStrayFailure(trials, result);
 
     const description = variants.summarizeTrials(trials);
-    const verdict = toVerdict(result);
-    if (verdict === 'inconclusive') {
-      const reason = result.problem ?? result.trialResults[0]?.outcome.reason ?? 'the fault was not injected';
+    if (result.failure !== null) {
+      reportProgress(`on a new project, it fails again when ${description}`);
+      return { ...result, verdict: 'fail' };
+    }
+
+    const reason = result.problem ?? this.#explainIncompleteRun(trials, result);
+    if (reason !== null) {
       this.#finding.doubt ??= `an attempt to reproduce it was inconclusive: ${reason}`;
       reportProgress(`on a new project, nothing could be decided when ${description}: ${reason}`);
-    } else {
-      reportProgress(
-        `on a new project, ${verdict === 'fail' ? 'it fails again' : 'all checks pass'} when ${description}`,
-      );
+      return { ...result, verdict: 'inconclusive' };
     }
-    return result;
+
+    const injectedCount = countInjectedFaults(result);
+    const countText =
+      injectedCount < trials.length ? `, but only ${injectedCount} of these faults had an effect` : '';
+    reportProgress(`on a new project, all checks pass when ${description}${countText}`);
+    return { ...result, verdict: 'pass' };
   }
 
-  #clearIfPassed(suspect: Trial, results: readonly TrialRunResult[]): void {
-    if (results.every((result) => toVerdict(result) === 'pass')) this.clearedSuspects.push(suspect);
+  /** Returns null if the run went through all of its trials, and injected the fault of each suspect among them. */
+  #explainIncompleteRun(trials: readonly Trial[], { trialResults }: TrialRunResult): string | null {
+    if (trialResults.length < trials.length)
+      return `the run ended after ${trialResults.length} of ${trials.length} faults`;
+
+    const injectedKeys = trials
+      .filter((_, index) => trialResults[index]?.outcome.status === 'passed')
+      .map(getTrialKey);
+    const suspectKeys = this.#finding.suspects.map(getTrialKey);
+    const missedIndex = trials
+      .map(getTrialKey)
+      .findIndex((key) => suspectKeys.includes(key) && !injectedKeys.includes(key));
+    if (missedIndex === -1 && injectedKeys.length > 0) return null;
+    return trialResults[Math.max(0, missedIndex)]?.outcome.reason ?? 'the fault was not injected';
+  }
+
+  /** Passes on a crash or lost data. The report hides it again if a finding has the same checker. */
+  #reportStrayFailure(trials: readonly Trial[], { failure, strayFailure }: TrialRunResult): void {
+    const { categories, onStrayFailure } = this.#options;
+    if (strayFailure !== undefined) onStrayFailure(trials, strayFailure);
+    if (failure === null || categories.mayBeNoise(failure.evidence.checker)) return;
+
+    const { checker, details, report } = failure.evidence;
+    onStrayFailure(trials, {
+      checker,
+      text: `${details[0] ?? checker}. The report of that run is ${report}`,
+    });
+  }
+
+  #clearIfPassed(suspect: Trial, results: readonly Attempt[]): void {
+    if (results.every((result) => result.verdict === 'pass')) this.clearedSuspects.push(suspect);
   }
 
   #isReliable(): boolean {
@@ -235,11 +283,8 @@ export class Confirmation {
   }
 }
 
-/** A run has passed only if it ran all checks, and injected a fault. */
-function toVerdict({ failure, problem, trialResults }: TrialRunResult): 'pass' | 'fail' | 'inconclusive' {
-  if (failure !== null) return 'fail';
-  const hasInjectedFault = trialResults.some(({ outcome }) => outcome.status === 'passed');
-  return problem === null && hasInjectedFault ? 'pass' : 'inconclusive';
+function countInjectedFaults({ trialResults }: TrialRunResult): number {
+  return trialResults.filter(({ outcome }) => outcome.status === 'passed').length;
 }
 
 /**
@@ -248,17 +293,17 @@ function toVerdict({ failure, problem, trialResults }: TrialRunResult): 'pass' |
  */
 function summarizeRuns(
   steps: readonly Trial[],
-  results: readonly TrialRunResult[],
+  results: readonly Attempt[],
   contrast: Reproduction['contrast'],
 ): (Pick<SweepFinding, 'evidence'> & { readonly reproduction: Reproduction }) | null {
-  const listRunsLike = ({ evidence }: RunFailure): readonly TrialRunResult[] =>
+  const listRunsLike = ({ evidence }: RunFailure): readonly Attempt[] =>
     results.filter((result) => result.failure?.failedCheckers.includes(evidence.checker) === true);
   const failures = results.flatMap((result) => result.failure ?? []);
   const [mainFailure] = failures.toSorted((a, b) => listRunsLike(b).length - listRunsLike(a).length);
   if (mainFailure === undefined) return null;
 
   const failedRuns = listRunsLike(mainFailure);
-  const decidedRuns = results.filter((result) => toVerdict(result) !== 'inconclusive');
+  const decidedRuns = results.filter((result) => result.verdict !== 'inconclusive');
   const repeated = { failed: failedRuns.length, of: decidedRuns.length };
   const hasFailedAsTest = failedRuns.some((result) => result.hadEmptyProject);
   return { evidence: mainFailure.evidence, reproduction: { steps, repeated, hasFailedAsTest, contrast } };

@@ -4,6 +4,7 @@
  */
 import { POINT_KINDS } from '../core/search/variants.ts';
 import type { PointKind } from '../core/search/variants.ts';
+import { isBug } from './state.ts';
 import type { SweepProgress, TrialOutcome } from './state.ts';
 import { getTrialKey } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
@@ -56,8 +57,11 @@ export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
 
 /** Lists the trials that have neither passed nor failed, each with the reason and with what the user can do. */
 export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
-  const { variants, acceptedPoints } = coverage;
-  const items: string[] = [];
+  const { state, variants, acceptedPoints } = coverage;
+  const explainedCheckers = state.findings.filter(isBug).map(({ evidence }) => evidence.checker);
+  const items = state.strayFailures
+    .filter(({ checker }) => !explainedCheckers.includes(checker))
+    .map(({ text }) => text);
 
   for (const name of listUnreachedPoints(coverage)) {
     if (acceptedPoints.includes(name)) continue;
@@ -75,7 +79,7 @@ export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
   }
 
   for (const name of acceptedPoints) {
-    const isKnown = coverage.state.points.some((point) => point.name === name);
+    const isKnown = state.points.some((point) => point.name === name);
     if (!isKnown)
       items.push(`The accepted point [${name}] was not recorded. Check its spelling, or remove it.`);
   }

@@ -4,9 +4,11 @@
  */
 import type { StableTimes } from '../compose/recovery-workload.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
+import { listCheckers } from '../core/run/history-evaluator.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { MAX_DURATION_MS } from '../core/util/files.ts';
+import { CheckerCategories } from '../explore/checker-categories.ts';
 import { createEmptyScenario } from '../explore/failure-files.ts';
 import type { CommonScenarioFields } from '../explore/failure-files.ts';
 import type { CleanRunProfile } from './state.ts';
@@ -56,6 +58,8 @@ const CALLS_PER_TRIAL = 3;
 
 /** Creates the scenario fields that the runs of one sweep have in common. */
 export class SweepLimits {
+  /** Classifies the checkers of the sweep's runs. */
+  readonly categories: CheckerCategories;
   readonly #target: Target;
   readonly #userFields: CommonScenarioFields;
   readonly #claims: Parameters<typeof findBudgetMs>[0];
@@ -68,6 +72,11 @@ export class SweepLimits {
     this.#target = target;
     this.#userFields = userFields;
     this.#claims = createEmptyScenario(target, userFields, { file: 'sweep', nodes }).claims;
+
+    // The checkers of a trial do not depend on the measured values.
+    const trialFields = this.createTrialFields({ slowestCallMs: 0, failureShare: 0 }, { isLong: false });
+    const trialScenario = createEmptyScenario(target, trialFields, { file: 'sweep', nodes });
+    this.categories = new CheckerCategories(listCheckers(target, trialScenario));
   }
 
   /** The names of the claims that the target and the user make. */
@@ -93,7 +102,7 @@ export class SweepLimits {
 
   /** Returns the fields of a run with trials. */
   createTrialFields(
-    profile: CleanRunProfile,
+    profile: Pick<CleanRunProfile, 'slowestCallMs' | 'failureShare'>,
     { isLong }: { readonly isLong: boolean },
   ): CommonScenarioFields {
     const explicitClaims = [

@@ -119,7 +119,7 @@ it('finds the calls on data files, with a pattern for the numbers in their names
     { call: 'write', file: '/data/wal/*.wal', hasStableName: true },
     { call: 'fdatasync', file: '/data/db', hasStableName: true },
     { call: 'rename', file: '/data/a.tmp', hasStableName: true },
-    { call: 'write', file: '/data/input-*', hasStableName: false },
+    { call: 'write', file: '/data/input*', hasStableName: false },
   ]);
 });
 

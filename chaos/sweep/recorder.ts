@@ -2,6 +2,7 @@
  * Records what a compose project does without faults: its messages, its system calls on files, and the first start of
  * its services. A sweep (see ./command.ts) derives its fault points and its time limits from these recordings.
  */
+import path from 'node:path';
 import type { TargetCluster } from '../compose/cluster.ts';
 import { measureVolumeBytes } from '../compose/snapshot.ts';
 import type { Cluster, ClusterNode, RecordedSyscall } from '../core/cluster.ts';
@@ -12,6 +13,7 @@ import type { LinkConditionSelector } from '../core/link.ts';
 import { NotSteadyError } from '../core/run-context.ts';
 import type { RunContext } from '../core/run-context.ts';
 import type { RunResults } from '../core/run/results.ts';
+import { RUN_FILES } from '../core/run/run-directory.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';
@@ -20,7 +22,7 @@ import { REDACTED } from '../core/util/secrets.ts';
 import type { Secrets } from '../core/util/secrets.ts';
 import { createStartUpFault, startUp } from '../faults/start-up.ts';
 import { DATA_CHECKERS } from '../workloads/adapter/index.ts';
-import { CallLog, getSlowestCallMs, listErrorExamples } from './call-log.ts';
+import { CallLog, computeWorstFailureShare, getSlowestCallMs, listErrorExamples } from './call-log.ts';
 import { LoadMeter } from './load-meter.ts';
 import type { SweepLimits } from './limits.ts';
 import type { RecordedRequest } from './message-types.ts';
@@ -35,6 +37,7 @@ import {
 import type { FaultPoint, PointSelection } from './points.ts';
 import { PRIORITIES } from './project-pool.ts';
 import type { PooledProject, ProjectPool } from './project-pool.ts';
+import { findStrayFailure } from './run-evaluation.ts';
 import { createRunOptions, findRunProblem, WARM_UP_MS } from './run-factory.ts';
 import type { SweepRunPlan, SweepRunSettings } from './run-factory.ts';
 import type { CleanRunProfile, SweepState } from './state.ts';
@@ -42,7 +45,7 @@ import type { CleanRunProfile, SweepState } from './state.ts';
 /** The parts of a sweep's state that come from the run without faults. */
 export type Recording = Pick<
   SweepState,
-  'profile' | 'points' | 'unrecordedServices' | 'callErrors' | 'omissions' | 'notes'
+  'profile' | 'points' | 'unrecordedServices' | 'callErrors' | 'omissions' | 'notes' | 'strayFailures'
 >;
 
 /** What the first run has observed while its clients were working. */
@@ -102,7 +105,9 @@ export class Recorder {
       // Each run of a slow command opens its own connections, so their handshakes are known already.
       const hasSlowCommand =
         this.#settings.target.hasCommand === true && observation.profile.slowestCallMs > SLOW_COMMAND_MS;
-      const copyLimit = hasSlowCommand ? 1 : await this.#recordHandshakes(project, observation.requests);
+      const { copyLimit, strayFailures } = hasSlowCommand
+        ? { copyLimit: 1, strayFailures: [] }
+        : await this.#recordHandshakes(project, observation.requests);
       project.isSpoilt = needsNewProjects;
 
       const benefitsFromSnapshot = observation.profile.benefitsFromSnapshot && !needsNewProjects;
@@ -112,6 +117,7 @@ export class Recorder {
         unrecordedServices: [...listApplicationServices(observation.requests, this.#layout)],
         callErrors: listErrorExamples(observation.calls).map((text) => ({ trial: null, text })),
         notes,
+        strayFailures,
       };
     });
   }
@@ -128,7 +134,7 @@ export class Recorder {
       ...startUp,
       create: (spec, cluster) =>
         createStartUpFault(spec.nodes ?? [], cluster, async (nodes) => {
-          fileCalls = await recordStart(nodes, cluster, requests);
+          fileCalls = await recordStart(nodes, cluster, requests, signal);
           return [{ claim: `the start of ${serviceName} was recorded`, holds: true }];
         }),
     };
@@ -231,8 +237,7 @@ export class Recorder {
       calls,
       profile: {
         slowestCallMs: getSlowestCallMs(calls),
-        // A refusal, such as "sold out", has the outcome `fail`. It does not count as a failure of the project.
-        failureShare: calls.filter((call) => call.outcome === 'info').length / Math.max(1, calls.length),
+        failureShare: computeWorstFailureShare(calls),
         startMs: Math.round((callLog.steadyAt ?? 0) - cluster.buildMs),
         benefitsFromSnapshot: hasSetup || (await measureVolumeBytes(cluster)) >= MIN_SNAPSHOT_BYTES,
       },
@@ -280,12 +285,15 @@ export class Recorder {
   }
 
   /**
-   * Appends the handshakes to `requests`. The verdict of this run is ignored, because the trials will show it if
-   * closing connections breaks the project.
+   * Appends the handshakes to `requests`. Closing the connections is a fault too, so a crash or lost data in
+   * this run prevents a PASS.
    *
    * @returns How many copies of the project can run at once. The load is measured here, where nothing is traced.
    */
-  async #recordHandshakes(project: PooledProject, requests: RecordedRequest[]): Promise<number> {
+  async #recordHandshakes(
+    project: PooledProject,
+    requests: RecordedRequest[],
+  ): Promise<Pick<Recording, 'strayFailures'> & { readonly copyLimit: number }> {
     let copyLimit = 1;
     const plan = this.#createPlan(async ({ lab: { cluster, time, signal, secrets } }) => {
       const handshakes: RecordedRequest[] = [];
@@ -297,8 +305,13 @@ export class Recorder {
       requests.push(...redactRequests(handshakes, secrets));
       await recorder?.lift();
     });
-    await this.#run(project, plan);
-    return copyLimit;
+    const { results, directory } = await this.#pool.run(project, createRunOptions(this.#settings, plan));
+
+    const reportPath = path.join(directory, RUN_FILES.report);
+    const failure = findStrayFailure({ results, reportPath }, this.#limits.categories);
+    if (failure === undefined) return { copyLimit, strayFailures: [] };
+    const text = `This was seen when the lab closed all connections to record their handshakes: ${failure.text}`;
+    return { copyLimit, strayFailures: [{ ...failure, text }] };
   }
 
   #derivePoints({ requests, fileCallsByNode }: Observation): Pick<Recording, 'points' | 'omissions'> {
@@ -346,6 +359,7 @@ async function recordStart(
   nodes: readonly ClusterNode[],
   cluster: Cluster,
   requests: RecordedRequest[],
+  signal: AbortSignal,
 ): Promise<readonly RecordedSyscall[]> {
   const recorder = createRequestRecorder(cluster, requests, { closesConnections: false });
   const [firstNode, ...otherNodes] = nodes;
@@ -359,7 +373,7 @@ async function recordStart(
 
     const checkReadiness = async (): Promise<true | null> =>
       (await cluster.pendingStart?.isReady(firstNode?.name ?? '')) === true ? true : null;
-    await poll(checkReadiness, START_POLLING);
+    await poll(checkReadiness, { ...START_POLLING, signal });
     return fileCalls ?? [];
   } finally {
     await recorder?.lift();

@@ -35,7 +35,7 @@ export function writeReproduction(
 ): readonly string[] {
   const { reproduction, evidence, seed } = finding;
   if (reproduction === null || !reproduction.hasFailedAsTest || !isBug(finding))
-    return ['No test was written, because no steps are known that fail reliably on a new project.'];
+    return ['No test was written, because no steps are known to cause this on a new project.'];
 
   const { target, nodes, outputDirectory, targetFile } = options;
   const scenario = runner.toScenario(reproduction.steps);

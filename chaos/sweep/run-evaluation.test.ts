@@ -35,6 +35,15 @@ it('passes no trial if the run ended early', () => {
   expect(result).toMatchObject({ passedCount: 0, problem: 'a call never succeeded' });
 });
 
+it('keeps a crash that cannot be blamed on a trial, because the lab failed too', () => {
+  const run = createRun('error', [createFailedCheck('stays-up', 4_500)], { aborts: ['harness: no engine'] });
+
+  expect(evaluateRun(run, CATEGORIES)).toMatchObject({
+    failure: null,
+    strayFailure: { checker: 'stays-up' },
+  });
+});
+
 it('suspects every trial from the submission of a lost item on, and keeps the results before it', () => {
   // The item was submitted just before the fault of c began.
   const result = evaluate('fail', [createFailedCheck('no-lost-items', 2_889), PASSED_CHECK]);

@@ -9,7 +9,7 @@ import type { CheckerCategories } from '../explore/checker-categories.ts';
 import { groupErrors, listErrorExamples } from './call-log.ts';
 import type { CallLog } from './call-log.ts';
 import { findRunProblem } from './run-factory.ts';
-import type { FailureEvidence, TrialOutcome } from './state.ts';
+import type { FailureEvidence, StrayFailure, TrialOutcome } from './state.ts';
 import type { TrialResult, TrialRunResult } from './trial-run.ts';
 import type { Trial } from './trials.ts';
 
@@ -56,7 +56,7 @@ export function evaluateRun(
   if (results.verdict !== 'fail' || begunTrials.length === 0) {
     const problem = findRunProblem(results) ?? (begunTrials.length === 0 ? 'the run had no trial' : null);
     const trialResults = problem === null ? toTrialResults(run, begunTrials.length) : [];
-    return { trialResults, failure: null, problem };
+    return { trialResults, failure: null, problem, strayFailure: findStrayFailure(run, categories) };
   }
 
   const failedCheckers = listFailedCheckers(results).toSorted(categories.compare);
@@ -68,6 +68,23 @@ export function evaluateRun(
     history: [...earlierTrials, ...begunTrials.map(({ trial }) => trial)],
   };
   return { trialResults: toTrialResults(run, passedCount), failure, problem: null };
+}
+
+/**
+ * Finds what must not be forgotten about a run whose failures cannot be blamed on a trial: a failed check that a busy
+ * machine cannot explain, or an assertion that the user has not named.
+ */
+export function findStrayFailure(
+  { results, reportPath }: Pick<FinishedRun, 'results' | 'reportPath'>,
+  categories: CheckerCategories,
+): StrayFailure | undefined {
+  const check = results.checks.find(({ checker, verdict, numbers }) =>
+    verdict === 'fail' ? !categories.mayBeNoise(checker) : (numbers?.['unnamed'] ?? 0) > 0,
+  );
+  if (check === undefined) return undefined;
+
+  const observation = check.violations[0]?.what ?? check.detail;
+  return { checker: check.checker, text: `${observation}. The report of that run is ${reportPath}` };
 }
 
 /** Describes the most serious failure of a run. */

@@ -78,11 +78,19 @@ export const SweepFinding = z.strictObject({
 });
 export type SweepFinding = z.infer<typeof SweepFinding>;
 
+/** A failed check that no finding explains. It prevents a PASS, even if every trial passes afterwards. */
+export const StrayFailure = z.strictObject({
+  checker: z.string(),
+  /** Says what was observed, and under which faults. */
+  text: z.string(),
+});
+export type StrayFailure = z.infer<typeof StrayFailure>;
+
 /** What the run without faults has measured. */
 export const CleanRunProfile = z.strictObject({
   /** The duration of the slowest call. */
   slowestCallMs: z.number(),
-  /** The share of the calls that failed, from 0 to 1. */
+  /** The share of the calls that failed, from 0 to 1, for the kind of call that failed most often. */
   failureShare: z.number(),
   /** The time from the creation of the containers until the clients were served. */
   startMs: z.number(),
@@ -109,6 +117,7 @@ export const SweepState = z.strictObject({
   /** The outcomes so far, keyed by `getTrialKey`. */
   outcomes: z.record(z.string(), TrialOutcome),
   findings: z.array(SweepFinding),
+  strayFailures: z.array(StrayFailure),
   /** Each kind of error with which calls failed, and the trial during which it first occurred. */
   callErrors: z.array(z.strictObject({ trial: Trial.nullable(), text: z.string() })),
   /** The places that the recordings saw, but that get no trials. Each entry completes the heading "Not checked". */
@@ -118,16 +127,17 @@ export const SweepState = z.strictObject({
 });
 export type SweepState = z.infer<typeof SweepState>;
 
-/** A failure that a busy machine can cause must recur this often, unless it recurred in every attempt. */
+/** A failure that a busy machine can cause must recur this often, unless it recurred in every planned attempt. */
 const MIN_TIMING_REPRODUCTIONS = 2;
 
 /** Returns whether a finding shows a bug. Otherwise it is only a suspicion. */
-export function isBug({ isProof, reproduction }: SweepFinding): boolean {
+export function isBug({ isProof, reproduction, isExamined, doubt }: SweepFinding): boolean {
   if (isProof) return true;
   if (reproduction === null) return false;
 
   const { failed: failedCount, of: runCount } = reproduction.repeated;
-  return failedCount >= MIN_TIMING_REPRODUCTIONS || failedCount === runCount;
+  const hasAlwaysFailed = isExamined && doubt === null && failedCount === runCount;
+  return failedCount >= MIN_TIMING_REPRODUCTIONS || hasAlwaysFailed;
 }
 
 /** The facts on which the verdict of a sweep depends. */
@@ -152,7 +162,8 @@ export function computeSweepVerdict({
   acceptedPoints,
 }: SweepProgress): Verdict {
   if (state.findings.some(isBug)) return 'fail';
-  if (state.findings.length > 0 || unrecordedServices.length > 0) return 'inconclusive';
+  const hasSuspicion = state.findings.length > 0 || state.strayFailures.length > 0;
+  if (hasSuspicion || unrecordedServices.length > 0) return 'inconclusive';
 
   const getStatus = (trial: Trial) => state.outcomes[getTrialKey(trial)]?.status;
   const isSettled = (trial: Trial): boolean => {

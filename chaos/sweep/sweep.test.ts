@@ -201,6 +201,54 @@ describe('a failure', () => {
     expect(text).toContain('This is only a suspicion. Reproduced in 1 of 5 runs.');
   });
 
+  it('is found if its damage builds up over more trials than a confirmation repeats', async () => {
+    const { verdict, state } = await sweepModel((history) => (history.length >= 28 ? 'recovery' : 'passed'), {
+      failFast: true,
+    });
+
+    expect([verdict, state.findings[0]?.reproduction?.steps.length]).toEqual(['fail', 28]);
+  });
+
+  it('of a time limit is not dismissed twice', async () => {
+    const failsOnlyInSearch: ProjectModel = (history, { isConfirmation }) =>
+      isConfirmation !== true && /^(lose a|half e)$/.test(history.at(-1) ?? '') ? 'recovery' : 'passed';
+
+    const { verdict, text } = await sweepModel(failsOnlyInSearch);
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toContain('the same failure was already dismissed once');
+  });
+
+  it('stays a lost item although a confirmation only exceeds a time limit', async () => {
+    const { verdict, text } = await sweepModel(failOnce('no-lost-items', 'recovery'), { failFast: true });
+
+    expect(verdict).toBe('fail');
+    expect(text).toMatch(/^Lost item/m);
+  });
+
+  it('of the most similar fault prevents a pass, although the first failure is dismissed', async () => {
+    const crashesInControlRun: ProjectModel = (history, { isConfirmation, project }) => {
+      const isControlRun = history.length === 2 && history.every((key) => key === 'away db');
+      if (isConfirmation === true) return isControlRun && project === 'new' ? 'stays-up' : 'passed';
+      return history.at(-1) === 'long-outage db' ? 'recovery' : 'passed';
+    };
+
+    const { verdict, text } = await sweepModel(crashesInControlRun, {
+      state: createSweepState([SERVICE_POINT]),
+    });
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toMatch(/^This was seen when the service is down for 4 s.*: stays-up/m);
+  });
+
+  it('of an unnamed assertion prevents a pass, although every trial passes when it runs again', async () => {
+    const { verdict, text } = await sweepModel(failOnce('unnamed assertion', 'passed'));
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toContain('30 passed');
+    expect(text).toMatch(/^This was seen when .*: expected 1 to be 2/m);
+  });
+
   it('counts although it appears only after its run has passed', async () => {
     const state = createSweepState([createMessagePoint('a')]);
     const trial = { point: createMessagePoint('a'), variant: 'lose' };
@@ -241,6 +289,21 @@ describe('a sweep that ends early', () => {
     const second = await sweepModel(failsAtC, { state: first.state });
     expect(second.verdict).toBe('fail');
     expect(listSteps(second.state.findings)).toEqual([['lose-response c']]);
+  });
+
+  it('does not take one repeated time limit for a bug, and measures it anew when it is resumed', async () => {
+    let runCount = 0;
+    const failsTwice: ProjectModel = () => {
+      runCount += 1;
+      if (runCount > 2) throw new Error('the time is over');
+      return 'recovery';
+    };
+
+    const first = await sweepModel(failsTwice);
+    expect(first.verdict).toBe('inconclusive');
+
+    const second = await sweepModel(SOUND_PROJECT, { state: first.state });
+    expect(second.verdict).toBe('pass');
   });
 
   it('shows a bug as a failure on its page although it was interrupted', async () => {

@@ -14,7 +14,7 @@ import { formatFindingHeadline } from './finding-text.ts';
 import { estimateConfirmationMs, estimateTrialMs } from './limits.ts';
 import type { PointSelection } from './points.ts';
 import { isBug } from './state.ts';
-import type { SweepFinding, SweepState, TrialOutcome } from './state.ts';
+import type { StrayFailure, SweepFinding, SweepState, TrialOutcome } from './state.ts';
 import type { RunFailure, TrialExecutor, TrialResult, TrialRunResult } from './trial-run.ts';
 import { getTrialKey } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
@@ -78,6 +78,8 @@ export class Sweep {
   readonly #unluckyKeys = new Set<string>();
   /** For each trial's key, and for each service whose start is recorded, the attempts that have decided nothing. */
   readonly #attemptCounts = new Map<string, number>();
+  /** The symptoms of the failures that were dismissed as the effect of a busy machine. */
+  readonly #dismissedSymptoms = new Set<string>();
   readonly #recordingServices = new Set<string>();
   /** The confirmation of each finding, while it is in progress. */
   readonly #confirmations = new Map<SweepFinding, Promise<void>>();
@@ -140,7 +142,11 @@ export class Sweep {
    */
   async run(): Promise<void> {
     const openFindings = this.#state.findings.filter((finding) => !finding.isExamined);
-    for (const finding of openFindings) this.#startTask(() => this.#confirm(finding));
+    for (const finding of openFindings) {
+      // A measurement that was cut off, such as one failure in one run, says nothing about reliability.
+      if (!isBug(finding)) finding.reproduction = null;
+      this.#startTask(() => this.#confirm(finding));
+    }
 
     for (;;) {
       while (this.#runningTasks.size < this.#options.jobs) {
@@ -294,8 +300,11 @@ export class Sweep {
   }
 
   /** Handles a run that has decided nothing. Its trials run again, one by one. */
-  #handleProblem(batch: readonly Trial[], { problem }: TrialRunResult): void {
+  #handleProblem(batch: readonly Trial[], { problem, strayFailure }: TrialRunResult): void {
     const reason = problem ?? '';
+    const description = this.#options.variants.summarizeTrials(batch);
+    this.#options.reportProgress(`nothing could be decided when ${description}: ${reason}`);
+    if (strayFailure !== undefined) this.#recordStrayFailure(batch, strayFailure);
     if (this.hasGivenUp && this.problems.length === 0)
       this.problems.push(`The sweep has given up, because its runs keep ending without a result: ${reason}`);
 
@@ -304,9 +313,18 @@ export class Sweep {
     if (trial === undefined || batch.length > 1) return;
 
     const key = getTrialKey(trial);
-    this.#options.reportProgress(`nothing could be decided when ${this.#describe(trial)}: ${reason}`);
     this.#countAttempt(key);
     if (!this.#hasAttemptsLeft(key)) this.#setOutcome(trial, { status: 'inconclusive', reason });
+  }
+
+  /** Keeps one failure for each checker. That of a single trial is preferred, because it names the cause. */
+  #recordStrayFailure(trials: readonly Trial[], { checker, text }: StrayFailure): void {
+    const state = this.#state;
+    const otherFailures = state.strayFailures.filter((failure) => failure.checker !== checker);
+    if (otherFailures.length < state.strayFailures.length && trials.length > 1) return;
+
+    const description = this.#options.variants.summarizeTrials(trials);
+    state.strayFailures = [...otherFailures, { checker, text: `This was seen when ${description}: ${text}` }];
   }
 
   #recordTrialResult(
@@ -421,14 +439,16 @@ export class Sweep {
   }
 
   async #confirm(finding: SweepFinding): Promise<void> {
-    const { variants, runTrials, repeats, saveState, reportProgress } = this.#options;
+    const { variants, categories, runTrials, repeats, saveState, reportProgress } = this.#options;
     let isAnnounced = false;
     const confirmation = new Confirmation(finding, {
       variants,
+      categories,
       runTrials,
       repeats,
       reportProgress,
       needsEmptyProject: (trial) => this.#needsEmptyProject(trial),
+      onStrayFailure: (trials, failure) => this.#recordStrayFailure(trials, failure),
       onChange: () => {
         saveState();
         if (isAnnounced || finding.reproduction === null) return;
@@ -454,10 +474,10 @@ export class Sweep {
     const { reproduction, suspects } = finding;
     const state = this.#state;
     finding.isExamined = true;
+    if (this.#dismissedSymptoms.has(finding.evidence.symptom))
+      finding.doubt ??= 'the same failure was already dismissed once as the effect of a busy machine';
 
     if (reproduction !== null) {
-      // Another checker may have failed in the reproduction than in the first failure.
-      finding.isProof = !this.#options.categories.mayBeNoise(finding.evidence.checker);
       for (const suspect of clearedSuspects) this.#setOutcome(suspect, { status: 'passed' });
       for (const step of reproduction.steps) this.#setOutcome(step, { status: 'failed' });
     } else if (finding.isProof || finding.doubt !== null) {
@@ -466,6 +486,7 @@ export class Sweep {
     } else {
       const headline = formatFindingHeadline(finding, this.#options.variants);
       state.findings = state.findings.filter((other) => other !== finding);
+      this.#dismissedSymptoms.add(finding.evidence.symptom);
       state.notes.push(
         'This exceeded a time limit once, but passed every attempt on new projects, so the machine was ' +
           `probably busy: ${headline} The report of that run is ${finding.evidence.report}`,
@@ -490,9 +511,5 @@ export class Sweep {
 
   #setOutcome(trial: Trial, outcome: TrialOutcome): void {
     this.#state.outcomes[getTrialKey(trial)] = outcome;
-  }
-
-  #describe(trial: Trial): string {
-    return this.#options.variants.describeTrials([trial]);
   }
 }

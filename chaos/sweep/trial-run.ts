@@ -2,7 +2,7 @@
  * Defines the interface between the search of a sweep (./sweep.ts and ./confirmation.ts), which decides what to try,
  * and the code that runs trials on containers (./trial-runner.ts). Tests of the search replace the latter with a model.
  */
-import type { FailureEvidence, TrialOutcome } from './state.ts';
+import type { FailureEvidence, StrayFailure, TrialOutcome } from './state.ts';
 import type { Trial } from './trials.ts';
 
 /**
@@ -32,6 +32,8 @@ export interface TrialRunResult {
   readonly failure: RunFailure | null;
   /** Why the run has decided nothing, or null if the run has passed or failed. */
   readonly problem: string | null;
+  /** A check that has failed, or that suspects a bug, in a run that has a `problem`. */
+  readonly strayFailure?: StrayFailure | undefined;
   /** Whether the project was started for this run, with empty volumes. */
   readonly hadEmptyProject: boolean;
 }

@@ -50,6 +50,8 @@ const NOT_REACHED_REASON =
 
 export class TrialRunner {
   readonly #options: TrialRunnerOptions;
+  /** For each project whose run is not evaluated yet, the exits that have occurred after the run's checks. */
+  readonly #deferredExits = new Map<PooledProject, Death[]>();
 
   constructor(options: TrialRunnerOptions) {
     this.#options = options;
@@ -74,13 +76,28 @@ export class TrialRunner {
     const priority = request.isConfirmation === true ? PRIORITIES.confirmation : PRIORITIES.trial;
     const poolRequest = { choice: request.project, priority, signal: settings.signal };
 
-    const result = await pool.use(poolRequest, (project) => this.#runOnProject(request, project));
+    const result = await pool.use(poolRequest, async (project) => {
+      const exits: Death[] = [];
+      this.#deferredExits.set(project, exits);
+      const runResult = await this.#runOnProject(request, project).finally(() =>
+        this.#deferredExits.delete(project),
+      );
+      for (const death of exits) this.handleIdleExit(project, death);
+      return runResult;
+    });
     return result ?? this.runTrials({ ...request, project: 'new' });
   }
 
   /** Reports a node that has exited between two runs as a failure of the earlier run's trials. */
-  handleIdleExit(project: PooledProject, { node, exitCode, said: logTail, isExcused }: Death): void {
+  handleIdleExit(project: PooledProject, death: Death): void {
+    const { node, exitCode, said: logTail, isExcused } = death;
     if (isExcused === true) return;
+
+    const deferredExits = this.#deferredExits.get(project);
+    if (deferredExits !== undefined) {
+      deferredExits.push(death);
+      return;
+    }
 
     const text = `${node} exited unexpectedly with code ${exitCode}. Its log ends with: ${logTail}`;
     const evidence = { checker: 'stays-up', subject: node, details: [text], report: project.latestReport };

@@ -49,6 +49,8 @@ it('hides a secret in a key, and one that JSON has escaped', () => {
 it.each([
   ['q81ZrT0pLm4X', 'sent q81ZrT0pLm4X', 'sent [redacted]'],
   [{ jar: ['sid=8f3a9c0d2b7e4f61; Path=/'] }, 'sid=8f3a9c0d2b7e4f61; Path=/', 'sid=[redacted]; Path=/'],
+  ['Xk39fjq2Lp', 'GET sess:Xk39fjq2Lp', 'GET sess:[redacted]'],
+  [{ user: { session: 'qwertzuiop' } }, 'sent qwertzuiop', 'sent [redacted]'],
   [{ token: 'hunter' }, 'sent hunter', 'sent [redacted]'],
   [{ role: 'administrator', home: 'http://127.0.0.1:80/' }, 'administrator at http://127.0.0.1:80/', null],
 ])('hides the tokens in %j, and nothing else', (json, text, shown) => {

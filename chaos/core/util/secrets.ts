@@ -30,6 +30,8 @@ const SECRET_CONTEXT_PATTERNS = [
   // Example: --db-password SECRET
   new RegExp(`--[a-z-]{0,30}(?:${SECRET_WORDS}) +["']?([^\\s"'-][^\\s"']*)`, 'dgi'),
 ];
+/** In the response to a login, these names are secret too. In settings, they are often the name of a driver. */
+const SESSION_ID_NAME = /(session([_-]?id)?|sid|jwt)$/i;
 const AUTH_SCHEME_PREFIX = /^(Bearer|Basic) +/i;
 /**
  * Matches values that are too common to be secret, such as `true` in `ALLOW_EMPTY_PASSWORD=true`. Hiding them
@@ -112,6 +114,7 @@ export class Secrets {
    */
   registerTokens(json: unknown): void {
     this.registerFromSettings(json);
+    for (const text of listSessionIds(json)) this.#addSecret(text);
 
     for (const text of listStrings(json)) {
       const longWords = LONG_WORD_PATTERNS.flatMap((pattern) => text.match(pattern) ?? []);
@@ -221,6 +224,18 @@ export class Secrets {
       fragments.add(secret.slice(start, start + length));
     this.#fragmentsByLength.set(length, fragments);
   }
+}
+
+/** Lists the strings that are session ids by their name. A random-looking word that is the whole value is one too. */
+function listSessionIds(json: unknown): readonly string[] {
+  if (typeof json === 'string')
+    return /^\S{8,}$/.test(json) && RANDOM_LOOKING_WORD.test(json) && !URL.canParse(json) ? [json] : [];
+  if (typeof json !== 'object' || json === null) return [];
+
+  return Object.entries(json).flatMap(([name, value]) => {
+    if (typeof value !== 'string') return listSessionIds(value);
+    return SESSION_ID_NAME.test(name) ? [value] : [];
+  });
 }
 
 /** Lists the string values at any depth of a JSON value. */

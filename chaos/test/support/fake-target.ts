@@ -63,6 +63,7 @@ export function fakeCluster(target: TargetDescription, log = ''): TargetCluster 
     findNotReadyReason: async () => null,
     readStartPeriodMs: async () => 0,
     requireNodesRunning: async () => undefined,
+    markStarted: () => undefined,
     waitForPrecondition: async (_what: string, findProblem: () => Promise<string | null>) =>
       pollUntilNoProblem(findProblem, { everyMs: 10, budgetMs: 20_000 }),
     flushDisks: async () => undefined,

@@ -39,7 +39,8 @@ export const CLEAN_RUN_PROFILE: CleanRunProfile = {
  * Decides what a trial does to the modelled project.
  *
  * @param history The keys of the trials since the project's start. The current trial is the last.
- * @returns `passed`, `not reached`, `undecided` for a run that ends without a result, or the name of a failing checker.
+ * @returns `passed`, `not reached`, `undecided` for a run that ends without a result, `unnamed assertion`, or the name
+ *   of a failing checker.
  */
 export type ProjectModel = (history: readonly string[], request: TrialRunRequest) => string;
 
@@ -57,7 +58,14 @@ export function createMessagePoint(name: string): FaultPoint {
 }
 
 export function createSweepState(points = Array.from('abcde', createMessagePoint)): SweepState {
-  const emptyLists = { unrecordedServices: [], findings: [], callErrors: [], omissions: [], notes: [] };
+  const emptyLists = {
+    unrecordedServices: [],
+    findings: [],
+    strayFailures: [],
+    callErrors: [],
+    omissions: [],
+    notes: [],
+  };
   const header = { version: SWEEP_STATE_VERSION, target: 'shop', seed: 1 } as const;
   return { ...header, ...emptyLists, profile: CLEAN_RUN_PROFILE, points, outcomes: {} };
 }
@@ -143,6 +151,10 @@ class ModelledProjects {
 
       if (status === 'undecided')
         return { trialResults: [], failure: null, problem: 'a call never succeeded: 401' };
+      if (status === 'unnamed assertion') {
+        const strayFailure = { checker: 'assertions', text: 'expected 1 to be 2' };
+        return { trialResults: [], failure: null, problem: strayFailure.text, strayFailure };
+      }
       if (status === 'passed' || status === 'not reached') {
         trialResults.push({ outcome: { status }, callErrors: [`use: error of ${trial.variant}`] });
         continue;
