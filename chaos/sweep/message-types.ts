@@ -56,6 +56,8 @@ const HASH_PREFIX_LENGTH = 6;
 const MAX_HANDSHAKE_REQUESTS = 8;
 /** Matches a token that has a capital letter after a small one, as random Base64 text usually has. */
 const MIXED_CASE_PATTERN = /[a-z].*[A-Z]|[A-Z]{2}.*[a-z]/;
+/** Matches a text that may be Base64. Its slashes and plus signs split it into tokens, which may look like words. */
+const BASE64_PATTERN = /[A-Za-z\d+/]{16,}/g;
 const MAX_EXAMPLE_CHARS = 300;
 /** Ids and counters vary the size of encrypted messages. A size that occurred less often is unlikely to recur. */
 const MIN_SIZE_OCCURRENCES = 3;
@@ -127,6 +129,8 @@ function countTokens(requests: readonly RecordedRequest[]): TokenCounts {
 function findExample({ text }: RecordedRequest): string | null {
   const tokens = text.match(/\w+/g) ?? [];
   if (tokens.some((token) => SECRET_KEYWORD_PATTERN.test(token))) return null;
+  // Random text may be a token, or the proof of a password.
+  if (listRandomTexts(text).some(hasDigit)) return null;
   return text
     .replaceAll(/[^!-~]+/g, ' ')
     .trim()
@@ -161,12 +165,16 @@ function extractWords(request: RecordedRequest, tokenCounts: TokenCounts): reado
   // This removes white space, printable ASCII characters and zero bytes.
   const unprintableCharacters = text.replaceAll(/[\s -~\0]/g, '');
   const isText = unprintableCharacters.length < text.length * MAX_UNPRINTABLE_SHARE;
+  const randomTexts = listRandomTexts(text);
 
   const isWord = (token: string): boolean => {
     const occurrences = tokenCounts.get(token)?.requestCount ?? 0;
     const connectionCount = tokenCounts.get(token)?.connections.size ?? 0;
     // A nonce of a login is random text that only one connection sends, at its start.
-    const looksRandom = MIXED_CASE_PATTERN.test(token) || hasDigit(token);
+    const looksRandom =
+      MIXED_CASE_PATTERN.test(token) ||
+      hasDigit(token) ||
+      randomTexts.some((random) => random.includes(token));
     const isOnlyInOneHandshake =
       isEarlyInConnection(request) && connectionCount === 1 && occurrences < MIN_BINARY_WORD_OCCURRENCES;
     if (looksRandom && isOnlyInOneHandshake) return false;
@@ -182,6 +190,11 @@ function extractWords(request: RecordedRequest, tokenCounts: TokenCounts): reado
   const secretKeywordIndex = firstWords.findIndex((word) => SECRET_KEYWORD_PATTERN.test(word));
   const safeWords = secretKeywordIndex === -1 ? firstWords : firstWords.slice(0, secretKeywordIndex + 1);
   return safeWords.map((word) => (hasDigit(word) ? word.slice(0, HASH_PREFIX_LENGTH) : word));
+}
+
+/** Lists the parts of a text that look like random Base64. */
+function listRandomTexts(text: string): readonly string[] {
+  return (text.match(BASE64_PATTERN) ?? []).filter((candidate) => MIXED_CASE_PATTERN.test(candidate));
 }
 
 function hasDigit(token: string): boolean {

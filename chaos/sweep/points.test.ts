@@ -93,7 +93,7 @@ it('names encrypted messages by their size, and counts the sizes that are too ra
 });
 
 it('gives one name to the logins of all connections, whatever their nonces', () => {
-  const nonces = ['pHKnNfznqXBiC+ntitlKHsvs', 'zzQkWmeoPa/RvvTbnsa'];
+  const nonces = ['pHKnNfznqXBiC+ntitlKHsvs', 'zzQkWmeoPa/RvvTbnsa', 'z/QGTiVY1Ra3/MFNW/Azx+zEPQx1'];
   const logins = nonces.map((nonce, connection) => ({
     ...heard(`p\0\0\0\x37SCRAM-SHA-256\0\0\0\0 n,,n=*,r=${nonce}`, 1),
     connection,
@@ -106,10 +106,12 @@ it('keeps the text of a query for the report, unless it may contain a secret', (
   const requests = [
     heard('Q\0\0\0\x10select name\nfrom users', 20),
     heard('update users set password = x', 21),
+    heard('c=biws,p=nvkzL4z0QzXsNJ7VvlFko4gXdsTDHkXUL7I0yaRbJeo=', 22),
   ];
 
   expect(listMessagePoints(requests, LAYOUT).points.map((point) => point.example)).toEqual([
     'Q select name from users',
+    undefined,
     undefined,
   ]);
 });
