@@ -2,6 +2,7 @@
 import type { Call } from '../core/history/call.ts';
 import type { RunResults } from '../core/run/results.ts';
 import { CATEGORIES, createMessagePoint } from '../test/support/sweep-model.ts';
+import { computeWorstFailureShare } from './call-log.ts';
 import { evaluateRun } from './run-evaluation.ts';
 import type { BegunTrial } from './run-evaluation.ts';
 
@@ -42,6 +43,17 @@ it('keeps a crash that cannot be blamed on a trial, because the lab failed too',
     failure: null,
     strayFailure: { checker: 'stays-up' },
   });
+});
+
+it('measures the errors of the kind of call that fails most often, without its refusals', () => {
+  const createCalls = (f: string, outcomes: readonly Call['outcome'][]): readonly Call[] =>
+    outcomes.map((outcome) => ({ ...createFailedCall(1, ''), f, outcome }));
+  const calls = [
+    ...createCalls('pay', ['ok', 'ok', 'ok', 'info', 'fail']),
+    ...createCalls('read', ['ok', 'ok']),
+  ];
+
+  expect(computeWorstFailureShare(calls)).toBe(0.25);
 });
 
 it('suspects every trial from the submission of a lost item on, and keeps the results before it', () => {

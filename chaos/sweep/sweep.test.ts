@@ -135,10 +135,11 @@ describe('a failure', () => {
     const showsLate: ProjectModel = (history, { trials }) =>
       history.at(trials.length === 1 ? -1 : -2) === 'lose-response b' ? 'no-lost-items' : 'passed';
 
-    const { state } = await sweepModel(showsLate, { failFast: true });
+    const { state, progressLines } = await sweepModel(showsLate, { failFast: true });
 
     expect(listSteps(state.findings)).toEqual([['lose-response b']]);
     expect(state.outcomes['lose-response c']).toEqual({ status: 'passed' });
+    expect(progressLines.join('\n')).not.toContain('in a row');
   });
 
   it('keeps the results of the process faults before it', async () => {
@@ -185,6 +186,17 @@ describe('a failure', () => {
     expect(text).toMatch(
       /This is only a suspicion\. It happened once, and an attempt to reproduce it was inconclusive/,
     );
+  });
+
+  it('is not dismissed by a confirmation that ends before its last fault', async () => {
+    const failsOnce = failOnce('recovery', 'passed');
+    const stopsEarly: ProjectModel = (history, request) =>
+      request.isConfirmation === true && history.length === 6 ? 'cut short' : failsOnce(history, request);
+
+    const { verdict, text } = await sweepModel(stopsEarly);
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toContain('the run ended after 5 of 12 faults');
   });
 
   it('of a time limit is no bug if it recurs in only one of many runs', async () => {
@@ -332,6 +344,14 @@ describe('a test for a finding', () => {
       failOnce('no-duplicates', 'passed'),
       /^No test was written/,
     ],
+    [
+      'is not offered if the failure recurred only on copies of the volumes',
+      ((history, { project }) =>
+        history.at(-1) === 'long-outage db' && project !== 'empty'
+          ? 'stays-up'
+          : 'passed') satisfies ProjectModel,
+      /^No test was written/,
+    ],
   ])('%s', async (_behaviour, model, expectedLine) => {
     const fields = {
       name: 'a',
@@ -347,7 +367,8 @@ describe('a test for a finding', () => {
         commonFields: {},
       }),
     };
-    const { state } = await sweepModel(model);
+    const state = createSweepState([createMessagePoint('a'), SERVICE_POINT]);
+    await sweepModel(model, { state });
 
     const lines = state.findings.flatMap((finding) =>
       writeReproduction(finding, runner, VARIANTS, { target, nodes: null, outputDirectory: null }),

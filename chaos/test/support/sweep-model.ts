@@ -39,8 +39,8 @@ export const CLEAN_RUN_PROFILE: CleanRunProfile = {
  * Decides what a trial does to the modelled project.
  *
  * @param history The keys of the trials since the project's start. The current trial is the last.
- * @returns `passed`, `not reached`, `undecided` for a run that ends without a result, `unnamed assertion`, or the name
- *   of a failing checker.
+ * @returns `passed`, `not reached`, `undecided` for a run that ends without a result, `cut short` for a run that skips
+ *   its further trials, `unnamed assertion`, or the name of a failing checker.
  */
 export type ProjectModel = (history: readonly string[], request: TrialRunRequest) => string;
 
@@ -149,6 +149,7 @@ class ModelledProjects {
       this.executedKeys.push(getTrialKey(trial));
       const status = this.#model(history.map(getTrialKey), request);
 
+      if (status === 'cut short') break;
       if (status === 'undecided')
         return { trialResults: [], failure: null, problem: 'a call never succeeded: 401' };
       if (status === 'unnamed assertion') {
