@@ -599,7 +599,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       // The removal of a paused container can get stuck in the same way as its resumption. An error means that the
       // container is gone already.
       await this.#resumeIfFrozen().catch(() => undefined);
-      await this.#tunnel?.close();
+      this.#tunnel?.close();
     });
   }
 

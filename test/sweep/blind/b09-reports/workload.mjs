@@ -1,0 +1,11 @@
+export const workloads = {
+  main: {
+    every: 200,
+    submit: ({ url, id, signal }) => fetch(`${url}/reports/${id}`, { method: 'POST', signal }),
+    list: async ({ url, signal }) => {
+      const res = await fetch(`${url}/reports`, { signal });
+      if (!res.ok) throw new Error(`status ${res.status}`);
+      return res.json();
+    },
+  },
+};

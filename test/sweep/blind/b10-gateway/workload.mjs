@@ -1,0 +1,6 @@
+export const workloads = {
+  main: {
+    every: 200,
+    calls: { use: ({ url, id, signal }) => fetch(`${url}/products/${id}`, { signal }) },
+  },
+};
