@@ -36,7 +36,9 @@ it.each([
 
   const scenario = /^ {2}repeat: .* run (\S+) --target/m.exec(output)?.[1] ?? '';
   await lab(1, ['run', scenario, ...TARGET], { BUG });
-  await lab(0, ['run', scenario, ...TARGET]);
+  // The twin never writes to the settings file itself, so that fault cannot be injected, and the run is inconclusive.
+  const twinExitCode = BUG === 'torn-settings' ? 2 : 0;
+  await lab(twinExitCode, ['run', scenario, ...TARGET]);
 });
 
 it('passes the twin, which exits during a disturbed start and has only a keep-alive', async () => {
