@@ -100,7 +100,8 @@ export function listMessageTypes(requests: readonly RecordedRequest[]): readonly
       const isRare = !isHandshake && typeRequests.length < MIN_SIZE_OCCURRENCES;
       types.push({ ...commonFields, matcher: { bytes: sample.bytes }, isRare });
     } else if (!isPipelinedCombination(words, typeNames)) {
-      const matcher = { match: createMatchPattern(words, requests) };
+      const matchedWords = occursOnlyAfterReconnect ? findShortestPrefix(words, requests) : words;
+      const matcher = { match: createMatchPattern(matchedWords, requests) };
       types.push({ ...commonFields, matcher, example: isHandshake ? null : findExample(sample) });
     }
   }
@@ -210,6 +211,24 @@ function isPipelinedCombination(words: readonly string[], typeNames: readonly st
     const precedingWords = words.slice(0, index).join(' ');
     return typeNames.includes(precedingWords) && typeNames.some((name) => name.split(' ')[0] === word);
   });
+}
+
+/**
+ * Returns the fewest first words that select the same requests as all words do. A client often sends the messages of a
+ * handshake in a row, and it is chance whether the proxy receives them in one piece. The later words may thus belong to
+ * a message that arrives separately the next time.
+ */
+function findShortestPrefix(
+  words: readonly string[],
+  linkRequests: readonly RecordedRequest[],
+): readonly string[] {
+  const countMatches = (prefix: readonly string[]): number => {
+    const pattern = RegExp(createMatchPattern(prefix, linkRequests), 's');
+    return linkRequests.filter(({ text }) => pattern.test(text)).length;
+  };
+  const matchCount = countMatches(words);
+  const prefixes = words.map((_, index) => words.slice(0, index + 1));
+  return prefixes.find((prefix) => countMatches(prefix) === matchCount) ?? words;
 }
 
 /**

@@ -92,6 +92,18 @@ it('names encrypted messages by their size, and counts the sizes that are too ra
   expect(aimsOf(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
 });
 
+it('aims at the first message of a handshake, because the next one may arrive separately', () => {
+  const handshake = heard('*2\r\n$5\r\nhello\r\n$1\r\n3\r\n*2\r\n$6\r\nclient\r\n$7\r\nSETINFO\r\n', 0);
+
+  expect(
+    aimsOf({ ...handshake, isAfterReconnect: true }, heard('get', 20))[
+      'api → db: hello client SETINFO (handshake)'
+    ],
+  ).toMatchObject({
+    match: 'hello',
+  });
+});
+
 it('gives one name to the logins of all connections, whatever their nonces', () => {
   const nonces = ['pHKnNfznqXBiC+ntitlKHsvs', 'zzQkWmeoPa/RvvTbnsa', 'z/QGTiVY1Ra3/MFNW/Azx+zEPQx1'];
   const logins = nonces.map((nonce, connection) => ({
