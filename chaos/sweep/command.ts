@@ -156,13 +156,18 @@ class SweepCommand {
   async #recordAndSearch(): Promise<void> {
     const { reportProgress, signal } = this.#settings;
     const seed = this.#savedState?.seed ?? this.#options.seed;
-    const recorder = new Recorder(this.#pool, this.#limits, this.#settings, seed);
+    const strayFailures = this.#savedState?.strayFailures ?? [];
+    const recorder = new Recorder(this.#pool, this.#limits, this.#settings, {
+      seed,
+      onStrayFailure: (failure) => strayFailures.push(failure),
+    });
     const state = this.#savedState ?? {
       version: SWEEP_STATE_VERSION,
       target: this.#target.name,
       seed,
       outcomes: {},
       findings: [],
+      strayFailures,
       ...(await recorder.recordProject()),
     };
 

@@ -37,12 +37,12 @@ write(6</data/input-18>`;
 
 it('names a message by its link and its first words, whatever its ids and its replica', () => {
   expect(
-    aimsOf(
-      heard('P\0\0\0\x30\0insert into orders values (17)', 20),
-      { ...heard('P\0\0\0\x30\0insert into orders values (a18)', 21), from: 'api-2' },
-      heard('*2\r\n$3\r\nget\r\n$4\r\nk-19\r\n', 22),
-      heard('*2\r\n$3\r\nget\r\n$1\r\nk\r\n*2\r\n$3\r\nget\r\n', 24),
-      heard('Q\0\0\0\x10select target', 23),
+    listAimsByPoint(
+      createRequest('P\0\0\0\x30\0insert into orders values (17)', 20),
+      { ...createRequest('P\0\0\0\x30\0insert into orders values (a18)', 21), from: 'api-2' },
+      createRequest('*2\r\n$3\r\nget\r\n$4\r\nk-19\r\n', 22),
+      createRequest('*2\r\n$3\r\nget\r\n$1\r\nk\r\n*2\r\n$3\r\nget\r\n', 24),
+      createRequest('Q\0\0\0\x10select target', 23),
     ),
   ).toEqual({
     'api → db: insert into orders': { from: 'api', match: 'insert.*into.*orders' },
@@ -53,18 +53,20 @@ it('names a message by its link and its first words, whatever its ids and its re
 
 it('puts no password, and no whole token, into a name or a pattern', () => {
   const texts = ['AUTH alice sesame', `evalsha ${'9f86d081'.repeat(4)} jobs`];
-  expect(aimsOf(...[...texts, ...texts].map((text) => heard(text, 20)))).toEqual({
+  expect(listAimsByPoint(...[...texts, ...texts].map((text) => createRequest(text, 20)))).toEqual({
     'api → db: AUTH': { from: 'api', match: 'AUTH' },
     'api → db: evalsha 9f86d0 jobs': { from: 'api', match: 'evalsha.*9f86d0.*jobs' },
   });
 });
 
 it('aims at a handshake with fresh connections, and leaves out what only the closing has caused', () => {
-  const [hello, retry] = [heard('HELLO', 0), heard('retry', 30)].map((one) => ({
+  const [hello, retry] = [createRequest('HELLO', 0), createRequest('retry', 30)].map((one) => ({
     ...one,
     isAfterReconnect: true,
   }));
-  expect(aimsOf(heard('ping', 50), hello as RecordedRequest, retry as RecordedRequest)).toEqual({
+  expect(
+    listAimsByPoint(createRequest('ping', 50), hello as RecordedRequest, retry as RecordedRequest),
+  ).toEqual({
     'api → db: ping': { from: 'api', match: 'ping' },
     'api → db: HELLO (handshake)': { from: 'api', match: 'HELLO', fresh: true },
   });
@@ -77,7 +79,7 @@ it('names a request of HTTP by its method and its path, whatever its ids and its
     'GET /api/v1/stock',
     'PUT /api/v1/stock',
   ];
-  const aims = aimsOf(...lines.map((line) => heard(`${line} HTTP/1.1\r\n`, 20)));
+  const aims = listAimsByPoint(...lines.map((line) => createRequest(`${line} HTTP/1.1\r\n`, 20)));
   expect(Object.values(aims)).toEqual(
     ['GET /api/v1/orders/*', 'GET /api/v1/stock', 'PUT /api/v1/stock'].map((http) => ({ from: 'api', http })),
   );
@@ -85,40 +87,39 @@ it('names a request of HTTP by its method and its path, whatever its ids and its
 
 it('names encrypted messages by their size, and counts the sizes that are too rare', () => {
   const encrypted = Array.from({ length: 4 }, (_, i) => ({
-    ...heard(String(randomBytes(200)), 10 + i),
+    ...createRequest(String(randomBytes(200)), 10 + i),
     bytes: i < 3 ? 200 : 201,
   }));
   expect(listMessagePoints(encrypted, LAYOUT).omittedCount).toBe(1);
-  expect(aimsOf(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
+  expect(listAimsByPoint(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
 });
 
 it('aims at the first message of a handshake, because the next one may arrive separately', () => {
-  const handshake = heard('*2\r\n$5\r\nhello\r\n$1\r\n3\r\n*2\r\n$6\r\nclient\r\n$7\r\nSETINFO\r\n', 0);
+  const handshake = createRequest(
+    '*2\r\n$5\r\nhello\r\n$1\r\n3\r\n*2\r\n$6\r\nclient\r\n$7\r\nSETINFO\r\n',
+    0,
+  );
 
-  expect(
-    aimsOf({ ...handshake, isAfterReconnect: true }, heard('get', 20))[
-      'api → db: hello client SETINFO (handshake)'
-    ],
-  ).toMatchObject({
-    match: 'hello',
-  });
+  const aims = listAimsByPoint({ ...handshake, isAfterReconnect: true }, createRequest('get', 20));
+
+  expect(aims).toMatchObject({ 'api → db: hello client SETINFO (handshake)': { match: 'hello' } });
 });
 
 it('gives one name to the logins of all connections, whatever their nonces', () => {
   const nonces = ['pHKnNfznqXBiC+ntitlKHsvs', 'zzQkWmeoPa/RvvTbnsa', 'z/QGTiVY1Ra3/MFNW/Azx+zEPQx1'];
   const logins = nonces.map((nonce, connection) => ({
-    ...heard(`p\0\0\0\x37SCRAM-SHA-256\0\0\0\0 n,,n=*,r=${nonce}`, 1),
+    ...createRequest(`p\0\0\0\x37SCRAM-SHA-256\0\0\0\0 n,,n=*,r=${nonce}`, 1),
     connection,
   }));
 
-  expect(Object.keys(aimsOf(...logins))).toEqual(['api → db: SHA']);
+  expect(Object.keys(listAimsByPoint(...logins))).toEqual(['api → db: SHA']);
 });
 
 it('keeps the text of a query for the report, unless it may contain a secret', () => {
   const requests = [
-    heard('Q\0\0\0\x10select name\nfrom users', 20),
-    heard('update users set password = x', 21),
-    heard('c=biws,p=nvkzL4z0QzXsNJ7VvlFko4gXdsTDHkXUL7I0yaRbJeo=', 22),
+    createRequest('Q\0\0\0\x10select name\nfrom users', 20),
+    createRequest('update users set password = x', 21),
+    createRequest('c=biws,p=nvkzL4z0QzXsNJ7VvlFko4gXdsTDHkXUL7I0yaRbJeo=', 22),
   ];
 
   expect(listMessagePoints(requests, LAYOUT).points.map((point) => point.example)).toEqual([
@@ -144,7 +145,10 @@ it('counts a file that gets a new name for each write, and gives it no point', (
 });
 
 it('tries faults of the response only if there is one, and error statuses only on HTTP', () => {
-  const requests = [{ ...heard('goodbye', 20), hasResponse: false }, heard('GET /stock HTTP/1.1\r\n', 21)];
+  const requests = [
+    { ...createRequest('goodbye', 20), hasResponse: false },
+    createRequest('GET /stock HTTP/1.1\r\n', 21),
+  ];
 
   expect(listVariantsByPoint(listMessagePoints(requests, LAYOUT).points)).toEqual({
     'api → db: goodbye': 'lose reconnect',
@@ -154,7 +158,7 @@ it('tries faults of the response only if there is one, and error statuses only o
 
 it('freezes each replica for long, and takes down only the services that others connect to', () => {
   const layout = { ...LAYOUT, services: new Map([...SERVICES, ['worker', ['worker']]]) };
-  const requests = [heard('ping', 20), { ...heard('ping', 20), from: 'worker' }];
+  const requests = [createRequest('ping', 20), { ...createRequest('ping', 20), from: 'worker' }];
 
   expect(
     listVariantsByPoint([...listServicePoints(requests, layout), ...listLinkPoints(requests, layout)]),
@@ -168,10 +172,10 @@ it('freezes each replica for long, and takes down only the services that others 
 });
 
 it('disturbs the dependencies, the first messages and the writes of a starting application', () => {
-  const laterRequests = [heard('select stock', 20)];
+  const laterRequests = [createRequest('select stock', 20)];
   const laterPoints = listMessagePoints(laterRequests, LAYOUT).points;
   const recording = {
-    requests: [heard('create table orders', 2), ...laterRequests],
+    requests: [createRequest('create table orders', 2), ...laterRequests],
     fileCalls: parseFileCalls(TRACE),
   };
 
@@ -187,7 +191,7 @@ it('disturbs the dependencies, the first messages and the writes of a starting a
 });
 
 it('makes of each trial a step that a scenario takes', () => {
-  const requests = [heard('HELLO', 0), heard('GET /stock HTTP/1.1\r\n', 50)];
+  const requests = [createRequest('HELLO', 0), createRequest('GET /stock HTTP/1.1\r\n', 50)];
   const recording = { requests, fileCalls: parseFileCalls(TRACE) };
   const trials = VARIANTS.createTrials([
     ...listMessagePoints(requests, LAYOUT).points,
@@ -212,7 +216,7 @@ it('tries the variants that a new kind of fault declares, after those with a ran
   const variants = new SweepVariants([{ ...kill, name: 'reboot', sweepVariants }, kill]);
 
   const trials = variants
-    .createTrials(listServicePoints([heard('ping', 20)], LAYOUT))
+    .createTrials(listServicePoints([createRequest('ping', 20)], LAYOUT))
     .filter(({ point }) => point.name === 'db');
 
   expect(trials.map((trial) => variants.toStep(trial, 0))).toEqual([
@@ -223,7 +227,7 @@ it('tries the variants that a new kind of fault declares, after those with a ran
   ]);
 });
 
-function heard(text: string, index: number): RecordedRequest {
+function createRequest(text: string, index: number): RecordedRequest {
   const link = { from: 'api-1', to: 'db', role: 'sql' };
   return {
     ...link,
@@ -243,6 +247,6 @@ function listVariantsByPoint(points: readonly FaultPoint[]): object {
   );
 }
 
-function aimsOf(...all: readonly RecordedRequest[]): object {
+function listAimsByPoint(...all: readonly RecordedRequest[]): object {
   return Object.fromEntries(listMessagePoints(all, LAYOUT).points.map(({ name, aim }) => [name, aim]));
 }

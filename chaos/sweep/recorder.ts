@@ -12,7 +12,7 @@ import type { Call } from '../core/history/call.ts';
 import type { LinkConditionSelector } from '../core/link.ts';
 import { NotSteadyError } from '../core/run-context.ts';
 import type { RunContext } from '../core/run-context.ts';
-import type { RunResults } from '../core/run/results.ts';
+import type { Run, RunResults } from '../core/run/results.ts';
 import { RUN_FILES } from '../core/run/run-directory.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
@@ -40,13 +40,19 @@ import type { PooledProject, ProjectPool } from './project-pool.ts';
 import { findStrayFailure } from './run-evaluation.ts';
 import { createRunOptions, findRunProblem, WARM_UP_MS } from './run-factory.ts';
 import type { SweepRunPlan, SweepRunSettings } from './run-factory.ts';
-import type { CleanRunProfile, SweepState } from './state.ts';
+import type { CleanRunProfile, StrayFailure, SweepState } from './state.ts';
 
 /** The parts of a sweep's state that come from the run without faults. */
 export type Recording = Pick<
   SweepState,
-  'profile' | 'points' | 'unrecordedServices' | 'callErrors' | 'omissions' | 'notes' | 'strayFailures'
+  'profile' | 'points' | 'unrecordedServices' | 'callErrors' | 'omissions' | 'notes'
 >;
+
+export interface RecorderOptions {
+  readonly seed: number;
+  /** Receives a crash or a loss of data that has occurred outside any trial. */
+  readonly onStrayFailure: (failure: StrayFailure) => void;
+}
 
 /** What the first run has observed while its clients were working. */
 interface Observation {
@@ -79,14 +85,14 @@ export class Recorder {
   readonly #pool: ProjectPool;
   readonly #limits: SweepLimits;
   readonly #settings: SweepRunSettings;
-  readonly #seed: number;
+  readonly #options: RecorderOptions;
   readonly #layout: Layout;
 
-  constructor(pool: ProjectPool, limits: SweepLimits, settings: SweepRunSettings, seed: number) {
+  constructor(pool: ProjectPool, limits: SweepLimits, settings: SweepRunSettings, options: RecorderOptions) {
     this.#pool = pool;
     this.#limits = limits;
     this.#settings = settings;
-    this.#seed = seed;
+    this.#options = options;
     this.#layout = settings.target.createLayout(settings.nodes);
   }
 
@@ -105,9 +111,7 @@ export class Recorder {
       // Each run of a slow command opens its own connections, so their handshakes are known already.
       const hasSlowCommand =
         this.#settings.target.hasCommand === true && observation.profile.slowestCallMs > SLOW_COMMAND_MS;
-      const { copyLimit, strayFailures } = hasSlowCommand
-        ? { copyLimit: 1, strayFailures: [] }
-        : await this.#recordHandshakes(project, observation.requests);
+      const copyLimit = hasSlowCommand ? 1 : await this.#recordHandshakes(project, observation.requests);
       project.isSpoilt = needsNewProjects;
 
       const benefitsFromSnapshot = observation.profile.benefitsFromSnapshot && !needsNewProjects;
@@ -117,7 +121,6 @@ export class Recorder {
         unrecordedServices: [...listApplicationServices(observation.requests, this.#layout)],
         callErrors: listErrorExamples(observation.calls).map((text) => ({ trial: null, text })),
         notes,
-        strayFailures,
       };
     });
   }
@@ -148,8 +151,9 @@ export class Recorder {
         // The step needs options to be valid, but the recording ignores them.
         steps: [{ 'start-up': serviceName, late: serviceName }],
       };
-      const { results } = await this.#pool.run(project, createRunOptions(settings, plan));
-      const problem = findRunProblem(withoutItemCoverage(results)) ?? results.unproven;
+      const run = await this.#pool.run(project, createRunOptions(settings, plan));
+      this.#reportStrayFailure(run, `the lab recorded the first start of ${serviceName}`);
+      const problem = findRunProblem(withoutItemCoverage(run.results)) ?? run.results.unproven;
       project.isSpoilt = true;
       if (problem !== null || secrets === null) return problem ?? 'the clients did not start';
 
@@ -163,11 +167,12 @@ export class Recorder {
 
   /** Executes a run without faults, and returns why the project has not passed, or null if it has. */
   async checkHealth(project: PooledProject): Promise<string | null> {
-    const results = await this.#run(
-      project,
-      this.#createPlan(async () => undefined),
-    );
-    return findRunProblem(withoutItemCoverage(results));
+    // A failure on a used project or on a copy of the volumes may only show that the lab cannot reuse that data.
+    const isEmptyProject = project.cluster === null && project.snapshot === undefined;
+    const plan = this.#createPlan(async () => undefined);
+    const run = await this.#run(project, plan);
+    if (isEmptyProject) this.#reportStrayFailure(run, 'a new project ran without any fault');
+    return findRunProblem(withoutItemCoverage(run.results));
   }
 
   async #observe(
@@ -180,7 +185,7 @@ export class Recorder {
     const plan = this.#createPlan(async ({ lab: context }) => {
       observation = await this.#observeClients(context, callLog);
     });
-    const results = await this.#run(project, { ...plan, onOperation: (op) => callLog.add(op) });
+    const { results } = await this.#run(project, { ...plan, onOperation: (op) => callLog.add(op) });
 
     if (observation === null || findRunProblem(withoutItemCoverage(results)) !== null) {
       const headline = 'The project did not pass even without faults. Fix this before you sweep:';
@@ -290,10 +295,7 @@ export class Recorder {
    *
    * @returns How many copies of the project can run at once. The load is measured here, where nothing is traced.
    */
-  async #recordHandshakes(
-    project: PooledProject,
-    requests: RecordedRequest[],
-  ): Promise<Pick<Recording, 'strayFailures'> & { readonly copyLimit: number }> {
+  async #recordHandshakes(project: PooledProject, requests: RecordedRequest[]): Promise<number> {
     let copyLimit = 1;
     const plan = this.#createPlan(async ({ lab: { cluster, time, signal, secrets } }) => {
       const handshakes: RecordedRequest[] = [];
@@ -305,13 +307,18 @@ export class Recorder {
       requests.push(...redactRequests(handshakes, secrets));
       await recorder?.lift();
     });
-    const { results, directory } = await this.#pool.run(project, createRunOptions(this.#settings, plan));
+    const run = await this.#run(project, plan);
 
+    this.#reportStrayFailure(run, 'the lab closed all connections to record their handshakes');
+    return copyLimit;
+  }
+
+  /** @param situation Completes the sentence "This was seen when". */
+  #reportStrayFailure({ results, directory }: Run, situation: string): void {
     const reportPath = path.join(directory, RUN_FILES.report);
     const failure = findStrayFailure({ results, reportPath }, this.#limits.categories);
-    if (failure === undefined) return { copyLimit, strayFailures: [] };
-    const text = `This was seen when the lab closed all connections to record their handshakes: ${failure.text}`;
-    return { copyLimit, strayFailures: [{ ...failure, text }] };
+    if (failure === undefined) return;
+    this.#options.onStrayFailure({ ...failure, text: `This was seen when ${situation}: ${failure.text}` });
   }
 
   #derivePoints({ requests, fileCallsByNode }: Observation): Pick<Recording, 'points' | 'omissions'> {
@@ -345,12 +352,17 @@ export class Recorder {
 
   #createPlan(runSteps: SweepRunPlan['runSteps']): SweepRunPlan {
     const commonFields = this.#limits.createRecordingFields();
-    return { description: 'no fault is injected', steps: [], commonFields, seed: this.#seed, runSteps };
+    return {
+      description: 'no fault is injected',
+      steps: [],
+      commonFields,
+      seed: this.#options.seed,
+      runSteps,
+    };
   }
 
-  async #run(project: PooledProject, plan: SweepRunPlan): Promise<RunResults> {
-    const { results } = await this.#pool.run(project, createRunOptions(this.#settings, plan));
-    return results;
+  #run(project: PooledProject, plan: SweepRunPlan): Promise<Run> {
+    return this.#pool.run(project, createRunOptions(this.#settings, plan));
   }
 }
 

@@ -319,12 +319,13 @@ export class Sweep {
 
   /** Keeps one failure for each checker. That of a single trial is preferred, because it names the cause. */
   #recordStrayFailure(trials: readonly Trial[], { checker, text }: StrayFailure): void {
-    const state = this.#state;
-    const otherFailures = state.strayFailures.filter((failure) => failure.checker !== checker);
-    if (otherFailures.length < state.strayFailures.length && trials.length > 1) return;
-
+    const { strayFailures } = this.#state;
     const description = this.#options.variants.summarizeTrials(trials);
-    state.strayFailures = [...otherFailures, { checker, text: `This was seen when ${description}: ${text}` }];
+    const failure = { checker, text: `This was seen when ${description}: ${text}` };
+
+    const knownIndex = strayFailures.findIndex((known) => known.checker === checker);
+    if (knownIndex === -1) strayFailures.push(failure);
+    else if (trials.length === 1) strayFailures[knownIndex] = failure;
   }
 
   #recordTrialResult(
