@@ -410,11 +410,11 @@ async function detectProtocols(
 function describeProtocol(port: SurveyedPort, probe: ProbeDraft | undefined): string {
   if (port.isUdp) return '/udp is open';
 
-  // The only plain TCP probe that the lab tries is the PING of Redis.
-  const tcpProtocol = probe?.tcp === undefined ? 'no known protocol' : 'Redis';
-  const protocol = probe?.http ?? tcpProtocol;
   const tlsSuffix = probe?.tls === undefined ? '' : ', over TLS';
-  return ` answers ${protocol}${tlsSuffix}`;
+  if (probe?.http !== undefined) return ` answers ${probe.http}${tlsSuffix}`;
+
+  // The only plain TCP probe that the lab tries is the PING of Redis.
+  return probe?.tcp === undefined ? ` accepts connections${tlsSuffix}` : ` answers Redis${tlsSuffix}`;
 }
 
 /**

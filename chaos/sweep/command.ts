@@ -331,16 +331,23 @@ class SweepCommand {
   #describeRemainingWork(sweep: Sweep): readonly string[] {
     if (!sweep.hasWorkLeft) return [];
 
-    const { resumeArguments, duration } = this.#options;
+    const { resumeArguments } = this.#options;
     const directory = this.#settings.resultsDirectory;
     const instruction =
       resumeArguments === undefined
         ? `pass the option { resume: ${JSON.stringify(directory)} }`
         : `run: ${formatLabCommand([...resumeArguments, '--resume', directory])}`;
-    const limitText = duration === undefined ? '' : ', or did not fit into its time limit';
-    return [
-      `Some trials have not run, because the sweep was stopped${limitText}. To continue, ${instruction}`,
-    ];
+    return [`Some trials have not run, because ${this.#explainEarlyEnd(sweep)}. To continue, ${instruction}`];
+  }
+
+  #explainEarlyEnd(sweep: Sweep): string {
+    const { signal, failFast = false, duration } = this.#options;
+    const hasBug = this.#search?.state.findings.some(isBug) ?? false;
+
+    if (signal.aborted) return 'the sweep was interrupted';
+    if (failFast && hasBug) return 'the sweep stops at its first finding';
+    if (duration !== undefined && !sweep.hasGivenUp) return 'they did not fit into the time limit';
+    return 'of the problems above';
   }
 }
 

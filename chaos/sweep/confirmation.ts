@@ -186,9 +186,10 @@ export class Confirmation {
 
   /**
    * Injects the most similar fault instead, for example losing the request instead of the response. If that always
-   * passes, the difference between the two faults explains the failure.
+   * passes, the difference between the two faults explains the failure. If it fails too, the difference is irrelevant.
    *
-   * @returns Null if the steps are not all the same trial, if there is no similar fault, or if that fault did not pass.
+   * @returns Null if the steps are not all the same trial, if there is no similar fault, or if that fault has neither
+   *   passed nor caused the same failure.
    */
   async #runControlTrials(steps: readonly Trial[]): Promise<Reproduction['contrast']> {
     const { variants, repeats, runTrials, needsEmptyProject } = this.#options;
@@ -206,8 +207,10 @@ export class Confirmation {
     this.#reportStrayFailure(trials, result);
 
     const passedCount = countInjectedFaults(result);
-    if (result.failure !== null || result.problem !== null || passedCount < steps.length) return null;
-    return { description: variants.getVariant(controlTrial).description, passedCount };
+    const hasPassed = result.failure === null && result.problem === null && passedCount >= steps.length;
+    const hasFailed = result.failure?.evidence.symptom === this.#finding.evidence.symptom;
+    if (!hasPassed && !hasFailed) return null;
+    return { description: variants.getVariant(controlTrial).description, hasFailed, passedCount };
   }
 
   /** Runs the steps once. A run that neither fails nor passes leaves a doubt, which prevents a dismissal. */

@@ -59,9 +59,10 @@ export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
 export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
   const { state, variants, acceptedPoints } = coverage;
   const explainedCheckers = state.findings.filter(isBug).map(({ evidence }) => evidence.checker);
-  const items = state.strayFailures
+  const strayFailureTexts = state.strayFailures
     .filter(({ checker }) => !explainedCheckers.includes(checker))
     .map(({ text }) => text);
+  const items = [...strayFailureTexts];
 
   for (const name of listUnreachedPoints(coverage)) {
     if (acceptedPoints.includes(name)) continue;
@@ -72,6 +73,9 @@ export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
   }
 
   for (const [reason, trials] of groupByReason(coverage, 'inconclusive')) {
+    const isAlreadyListed = trials.length === 1 && strayFailureTexts.some((text) => text.includes(reason));
+    if (isAlreadyListed) continue;
+
     const otherText = trials.length > 1 ? `, and in ${trials.length - 1} more trials` : '';
     items.push(
       `Nothing could be decided when ${variants.describeTrials(trials.slice(0, 1))}${otherText}: ${reason}`,
@@ -114,11 +118,13 @@ function describeMissingKinds({
   const items = POINT_KINDS.flatMap((kind) => {
     if (!selectedKinds.includes(kind)) return [`${POINT_KIND_TEXTS[kind]}, which --only leaves out`];
 
+    if (kind === 'start-up' && unrecordedServices.length > 0)
+      return [
+        `${POINT_KIND_TEXTS[kind]} of ${unrecordedServices.join(', ')}, which the sweep has not recorded yet`,
+      ];
+
     const hasTrials = allTrials.some((trial) => trial.point.kind === kind);
-    const isPending = kind === 'start-up' && unrecordedServices.length > 0;
-    return hasTrials || isPending
-      ? []
-      : [`${POINT_KIND_TEXTS[kind]}, because the recording showed no place for them`];
+    return hasTrials ? [] : [`${POINT_KIND_TEXTS[kind]}, because the recording showed no place for them`];
   });
 
   const hasHttpPoint = state.points.some((point) => point.traits.includes('http'));

@@ -71,6 +71,7 @@ function describeReproduction(finding: SweepFinding): string {
   const { repeated, contrast } = reproduction;
   const rate = `${suspicionPrefix}Reproduced in ${repeated.failed} of ${repeated.of} runs.`;
   if (contrast === null) return rate;
+  if (contrast.hasFailed) return `${rate} It also occurs when ${contrast.description}.`;
   return `${rate} When ${contrast.description} instead, 0 of ${contrast.passedCount} trials fail.`;
 }
 

@@ -50,8 +50,13 @@ const Reproduction = z.strictObject({
   repeated: FailureCount,
   /** Whether the steps have failed on a project with empty volumes, which is how a generated test starts. */
   hasFailedAsTest: z.boolean(),
-  /** The most similar fault, and how often it was injected without a failure. Null if that is not known. */
-  contrast: z.strictObject({ description: z.string(), passedCount: z.int() }).nullable(),
+  /**
+   * The most similar fault, whether it causes the same failure, and how often it was injected without a failure. Null
+   * if that is not known.
+   */
+  contrast: z
+    .strictObject({ description: z.string(), hasFailed: z.boolean(), passedCount: z.int() })
+    .nullable(),
 });
 export type Reproduction = z.infer<typeof Reproduction>;
 

@@ -130,6 +130,14 @@ describe('a failure', () => {
     expect(text).toContain('30 trials at 5 fault points: 28 passed, 2 failed.');
   });
 
+  it('says so if the most similar fault causes it too', async () => {
+    const { text } = await sweepModel(failAt(/^(lose-response|lose) c$/, 'no-duplicates'), {
+      failFast: true,
+    });
+
+    expect(text).toContain('Reproduced in 5 of 5 runs. It also occurs when the request is lost.');
+  });
+
   it('is blamed on the suspect that fails alone, even if another was more likely', async () => {
     // The damage of b shows in the next trial, or at the end of the run.
     const showsLate: ProjectModel = (history, { trials }) =>
@@ -258,7 +266,7 @@ describe('a failure', () => {
 
     expect(verdict).toBe('inconclusive');
     expect(text).toContain('30 passed');
-    expect(text).toMatch(/^This was seen when .*: expected 1 to be 2/m);
+    expect(text).toMatch(/^This was seen when 12 different faults were injected .*: expected 1 to be 2/m);
   });
 
   it('counts although it appears only after its run has passed', async () => {

@@ -302,7 +302,7 @@ export class Sweep {
   /** Handles a run that has decided nothing. Its trials run again, one by one. */
   #handleProblem(batch: readonly Trial[], { problem, strayFailure }: TrialRunResult): void {
     const reason = problem ?? '';
-    const description = this.#options.variants.summarizeTrials(batch);
+    const description = this.#describeUnblamedTrials(batch);
     this.#options.reportProgress(`nothing could be decided when ${description}: ${reason}`);
     if (strayFailure !== undefined) this.#recordStrayFailure(batch, strayFailure);
     if (this.hasGivenUp && this.problems.length === 0)
@@ -320,12 +320,19 @@ export class Sweep {
   /** Keeps one failure for each checker. That of a single trial is preferred, because it names the cause. */
   #recordStrayFailure(trials: readonly Trial[], { checker, text }: StrayFailure): void {
     const { strayFailures } = this.#state;
-    const description = this.#options.variants.summarizeTrials(trials);
+    const description = this.#describeUnblamedTrials(trials);
     const failure = { checker, text: `This was seen when ${description}: ${text}` };
 
     const knownIndex = strayFailures.findIndex((known) => known.checker === checker);
     if (knownIndex === -1) strayFailures.push(failure);
     else if (trials.length === 1) strayFailures[knownIndex] = failure;
+  }
+
+  /** Names a trial only if it is the only one, because nothing shows which of several trials is the cause. */
+  #describeUnblamedTrials(trials: readonly Trial[]): string {
+    const distinctCount = new Set(trials.map(getTrialKey)).size;
+    if (distinctCount > 1) return `${distinctCount} different faults were injected one after the other`;
+    return this.#options.variants.describeTrials(trials);
   }
 
   #recordTrialResult(
