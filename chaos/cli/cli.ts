@@ -49,7 +49,7 @@ const OPTIONS = {
   rounds: createWholeNumberOption('--rounds <n>', 'how many times the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
-    'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep runs (no limit)',
+    'the time limit of sweep (default: none) or explore (5m), or how long a random scenario injects faults (60s)',
   ).argParser(parseDurationMs),
   seed: createWholeNumberOption(
     '--seed <n>',
@@ -260,7 +260,7 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   'explore [compose-files...]': {
     description:
-      'search for faults that violate a claim; minimize a failure, and write it as a scenario and a jest test',
+      'search for faults that violate a claim; minimize a failure, and write it as a scenario and a test',
     options: [
       'target',
       'duration',

@@ -44,7 +44,7 @@ import * as targetCommands from '../compose/commands.ts';
 import { readCheckedTarget } from '../compose/checked-target.ts';
 import { readTarget, createComposeTarget as createTargetFromDescription } from '../compose/compose-target.ts';
 import { readTargetDescription } from '../compose/target.ts';
-import { scaffold } from '../compose/scaffold.ts';
+import { scaffold, updateWorkload } from '../compose/scaffold.ts';
 import { runSweep } from '../sweep/command.ts';
 import { SWEEP_STABLE_TIMES } from '../sweep/limits.ts';
 import { isTargetModule } from '../core/target-module.ts';
@@ -360,6 +360,15 @@ async function generateTargetFile(
   options: (ExploreCommand | SweepCommand) & Pick<RunOptions, 'signal' | 'reportProgress'>,
 ): Promise<string> {
   const targetFile = path.join(options.outputDirectory, 'target.yml');
+  const workload = options.command === 'sweep' ? options.workload : undefined;
+
+  // Users repeat their first command with another option, such as the `--assertion` that the sweep has suggested.
+  const isRepeatedCommand = existsSync(targetFile) && options.compose.length === 0 && workload !== undefined;
+  if (isRepeatedCommand && updateWorkload(targetFile, workload)) {
+    options.reportProgress(`using ${targetFile}, which an earlier sweep of this workload has written`);
+    return targetFile;
+  }
+
   if (existsSync(targetFile))
     throw new UsageError(
       `${targetFile} already exists; to use it, run ${options.command} with --target ${targetFile}, or ` +

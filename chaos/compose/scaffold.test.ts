@@ -1,9 +1,9 @@
 /** What `new` drafts without a start. chaos/test/targets/new.system.ts tests what it observes. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../test/support/directory.ts';
 import { Project } from './project.ts';
-import { draftTargetAndScenario } from './scaffold.ts';
+import { draftTargetAndScenario, updateWorkload } from './scaffold.ts';
 import { findComposeSources } from './sources.ts';
 import { isProbablyJob, surveyServices } from './survey.ts';
 import { TargetFile } from './target.ts';
@@ -161,3 +161,27 @@ function published(target: number): object {
 function needs(name: string): object {
   return { depends_on: { [name]: {} } };
 }
+
+describe('a repeated sweep', () => {
+  const TARGET_TEXT = '# edited by hand\nname: shop\ncommand: npm test\nexpected-error: full\n';
+  let targetFile: string;
+  beforeEach(() => {
+    targetFile = path.join(newDirectory(), 'target.yml');
+    writeFileSync(targetFile, TARGET_TEXT);
+  });
+
+  it('adds its new options to the target file, and keeps the rest', () => {
+    const isUpdated = updateWorkload(targetFile, { command: 'npm test', assertion: '!== 10' });
+
+    expect(isUpdated).toBe(true);
+    expect(readFileSync(targetFile, 'utf8')).toBe(`${TARGET_TEXT}assertion: "!== 10"\n`);
+  });
+
+  it.each([{ command: 'make check', assertion: 'x' }, { module: 'workload.js' }])(
+    'leaves the target file of another workload than %j alone',
+    (workload) => {
+      expect(updateWorkload(targetFile, workload)).toBe(false);
+      expect(readFileSync(targetFile, 'utf8')).toBe(TARGET_TEXT);
+    },
+  );
+});

@@ -8,9 +8,9 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { stringify } from 'yaml';
+import { parseDocument, stringify } from 'yaml';
 import { MAX_NODES } from '../core/fault-spec.ts';
-import { BadFileError, MAX_DURATION_MS, toPortablePath } from '../core/util/files.ts';
+import { BadFileError, MAX_DURATION_MS, readText, toPortablePath } from '../core/util/files.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { START_LIMIT_MS } from './cluster.ts';
@@ -36,8 +36,10 @@ export interface ScaffoldChoices {
    * The user's own workload, which the command `sweep` passes. It replaces the `steady` probe, which is the request
    * that the lab's clients normally repeat. A target with a workload also allows no service to restart.
    */
-  readonly workload?: { readonly module: string } | CommandChoices | undefined;
+  readonly workload?: WorkloadChoices | undefined;
 }
+
+type WorkloadChoices = { readonly module: string } | CommandChoices;
 
 /** A command and its related fields, named as in a target file. `junit` is relative to the working directory. */
 interface CommandChoices {
@@ -145,6 +147,26 @@ export async function scaffold(
 }
 
 /**
+ * Writes the options of a workload, such as `assertion`, into a target file that has the same command or module. The
+ * file keeps its other fields and its comments.
+ *
+ * @returns False if the file has another workload, or is not valid YAML. The file is then unchanged.
+ */
+export function updateWorkload(targetFile: string, workload: WorkloadChoices): boolean {
+  const document = parseDocument(readText(targetFile));
+  const fields = toWorkloadFields(workload, path.dirname(targetFile));
+  const mainField = 'module' in workload ? 'module' : 'command';
+  if (document.errors.length > 0 || document.get(mainField) !== fields[mainField]) return false;
+
+  const changedFields = Object.entries(fields).filter(
+    ([name, value]) => value !== undefined && document.get(name) !== value,
+  );
+  for (const [name, value] of changedFields) document.set(name, value);
+  if (changedFields.length > 0) writeFileSync(targetFile, document.toString());
+  return true;
+}
+
+/**
  * Starts the project once, and returns the fields of a target file for it, except `gate`. No file is written.
  *
  * @throws BadFileError if the project is unusable.
@@ -246,19 +268,24 @@ function createSourceFields(sources: Required<ComposeSources>, outputDirectory: 
 
 /** Returns the target's fields that change if the user has a workload. The YAML output omits undefined fields. */
 function createWorkloadFields(
-  workload: NonNullable<ScaffoldChoices['workload']>,
+  workload: WorkloadChoices,
   services: Readonly<Record<string, object>>,
   outputDirectory: string,
 ): object {
-  const workloadFields =
-    'module' in workload
-      ? { module: toPortablePath(outputDirectory, workload.module) }
-      : { ...workload, junit: workload.junit && toPortablePath(outputDirectory, workload.junit) };
   return {
     services: mapValues(services, (service) => ({ ...service, 'may-restart': undefined })),
     steady: undefined,
-    ...workloadFields,
+    ...toWorkloadFields(workload, outputDirectory),
   };
+}
+
+/** Converts the paths of a workload, so that they are relative to the directory of the target file. */
+function toWorkloadFields(
+  workload: WorkloadChoices,
+  outputDirectory: string,
+): Readonly<Record<string, string | undefined>> {
+  if ('module' in workload) return { module: toPortablePath(outputDirectory, workload.module) };
+  return { ...workload, junit: workload.junit && toPortablePath(outputDirectory, workload.junit) };
 }
 
 function getTargetHeader({ start, workload }: ScaffoldChoices): string {

@@ -1,9 +1,10 @@
 /**
- * Writes a failure as two files that the user can commit: a scenario file, and a jest test that runs the same steps.
+ * Writes a failure as two files that the user can commit: a scenario file, and a test that runs the same steps.
  * The failures come from the lab's two searches for bugs, the commands `explore` and `sweep`. The searches also use
  * this file to build the scenarios that they run.
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import path from 'node:path';
 import { inspect } from 'node:util';
 import { Document, isMap, visit } from 'yaml';
@@ -48,6 +49,16 @@ export interface TestTargetInfo {
   readonly builderImports?: Target['builderImports'] | undefined;
 }
 
+/** The runner and the language of a generated test. */
+interface TestFormat {
+  readonly runner: 'jest' | 'node';
+  readonly isTypeScript: boolean;
+  /** The end of the file's name. */
+  readonly suffix: string;
+}
+
+/** Matches a script in package.json that starts the test runner of Node.js. */
+const NODE_TEST_COMMAND_PATTERN = /"test":\s*"[^"]*\s--test[\s"]/;
 /** The `hypothesis` of a scenario has at most 1,000 characters, so the description within it is cut to this length. */
 const MAX_DESCRIPTION_CHARS = 900;
 /**
@@ -99,7 +110,8 @@ export function createEmptyScenario(
 }
 
 /**
- * Writes the failure as a scenario file and as a jest test.
+ * Writes the failure as a scenario file and as a test. The test is for jest if the project in the current directory
+ * has jest, and otherwise for the test runner of Node.js.
  *
  * @returns the paths of the two files. `test` is null if a test cannot start this target.
  */
@@ -119,17 +131,16 @@ export function writeFailure(
   const shortTargetName = target.name.slice(0, MAX_TARGET_NAME_CHARS);
   const shortCheckerName = failure.checker.slice(0, MAX_CHECKER_NAME_CHARS);
   const scenarioName = `${shortTargetName}-${shortCheckerName}-${failure.seed.toString(16)}`;
-  const testExtension = chooseTestExtension();
+  const testFormat = chooseTestFormat(process.cwd());
   const scenarioPath = path.join(outputDirectory, `${scenarioName}.yml`);
-  const testPath = path.join(outputDirectory, `${scenarioName}.test.${testExtension}`);
+  const testPath = path.join(outputDirectory, `${scenarioName}${testFormat.suffix}`);
 
   mkdirSync(outputDirectory, { recursive: true });
   writeFileSync(scenarioPath, formatScenario(scenarioName, failure, redactedFields));
 
   const { builderCode } = target;
   if (builderCode === null) return { scenario: scenarioPath, test: null };
-  const isTypeScript = testExtension === 'ts';
-  writeFileSync(testPath, formatTest(failure, redactedFields, { ...target, builderCode }, isTypeScript));
+  writeFileSync(testPath, formatTest(failure, redactedFields, { ...target, builderCode }, testFormat));
   return { scenario: scenarioPath, test: testPath };
 }
 
@@ -138,62 +149,103 @@ export function formatAsCode(value: unknown): string {
   return inspect(value, { breakLength: Infinity, depth: null });
 }
 
-/**
- * Chooses the file extension of the test for the project in the current directory. A project without TypeScript gets a
- * CommonJS test, which jest runs without any configuration. In an ES module package, that requires the extension `cjs`.
- */
-function chooseTestExtension(): string {
-  const isEsModulePackage = existsSync('package.json') && /"type":\s*"module"/.test(readText('package.json'));
-  if (existsSync('tsconfig.json')) return 'ts';
-  return isEsModulePackage ? 'cjs' : 'js';
+/** Chooses the runner and the language of a generated test for the project in this directory. */
+export function chooseTestFormat(directory: string): TestFormat {
+  const manifestPath = path.join(directory, 'package.json');
+  const manifest = existsSync(manifestPath) ? readText(manifestPath) : '';
+
+  // No test runner collects a file with this name. The project's own runner would fail on a test for another runner.
+  const usesJest = isJestInstalled(directory) && !NODE_TEST_COMMAND_PATTERN.test(manifest);
+  if (!usesJest) return { runner: 'node', isTypeScript: false, suffix: '.cjs' };
+
+  if (existsSync(path.join(directory, 'tsconfig.json')))
+    return { runner: 'jest', isTypeScript: true, suffix: '.test.ts' };
+
+  // jest runs CommonJS without any configuration. In an ES module package, that requires the extension `cjs`.
+  const isEsModulePackage = /"type":\s*"module"/.test(manifest);
+  return { runner: 'jest', isTypeScript: false, suffix: isEsModulePackage ? '.test.cjs' : '.test.js' };
 }
 
-/** Returns the source code of a jest test that runs the failing steps, in TypeScript or in CommonJS. */
-function formatTest(
+/** Returns the source code of a test that runs the failing steps. */
+export function formatTest(
   failure: FailingScript,
   commonFields: CommonScenarioFields,
   target: TestTargetInfo & { builderCode: string },
-  isTypeScript: boolean,
+  format: TestFormat,
 ): string {
   const { checker, steps, seed, repeated } = failure;
-  const importLines = formatImports(target, isTypeScript);
   const stepLines = steps.map((step) => `    ${formatAsCode(step)},`);
   const builderLines = listBuilderCalls(commonFields, seed).map((call) => `    .${call}`);
+  // A fault at the start has already taken place when `start` resolves.
+  const startUpCount = steps.filter((step) => 'start-up' in step).length;
+  const laterSteps = startUpCount === 0 ? 'steps' : `steps.slice(${startUpCount})`;
+
+  const startLines = [
+    `  const steps${format.isTypeScript ? ': Step[]' : ''} = [`,
+    ...stepLines,
+    '  ];',
+    `  const lab = await ${target.builderCode}`,
+    `${builderLines.join('\n')};`,
+  ];
+  const runLines = startUpCount === steps.length ? [] : [`  await lab.run(${laterSteps});`];
+  const title = formatAsCode(`${checker} holds under: ${failure.description}`);
 
   // The lab sets LAB_ID for the user's command. If that command runs this test, the test must not start another lab.
   const testUnlessInsideLab = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;
   const testFunction = target.hasCommand === true ? testUnlessInsideLab : 'test';
-  const title = `${checker} holds under: ${failure.description}`;
-  // A fault at the start has already taken place when `start` resolves.
-  const startUpCount = steps.filter((step) => 'start-up' in step).length;
-  const laterSteps = startUpCount === 0 ? 'steps' : `steps.slice(${startUpCount})`;
-  const runLine = startUpCount === steps.length ? '' : `  await lab.run(${laterSteps});\n`;
-  const stepsTypeAnnotation = isTypeScript ? ': Step[]' : '';
-
-  return `// Written by aethel-chaos. The failure was reproduced in ${repeated.failed} of ${repeated.of} runs.
-${importLines.join('\n')}
-
-${testFunction}(${formatAsCode(title)}, async () => {
-  const steps${stepsTypeAnnotation} = [
-${stepLines.join('\n')}
+  const jestLines = [
+    `${testFunction}(${title}, async () => {`,
+    ...startLines,
+    ...runLines,
+    `  await expect(lab).toHold(${formatAsCode(checker)});`,
+    '}, 1_800_000);',
   ];
-  const lab = await ${target.builderCode}
-${builderLines.join('\n')};
-${runLine}  await expect(lab).toHold(${formatAsCode(checker)});
-}, 1_800_000);
-`;
+  const nodeLines = [
+    `${testFunction}(${title}, async (context) => {`,
+    ...startLines,
+    '  context.after(() => lab.close());',
+    ...runLines,
+    `  await assertHolds(lab, ${formatAsCode(checker)});`,
+    '});',
+  ];
+
+  return [
+    `// Written by aethel-chaos. The failure was reproduced in ${repeated.failed} of ${repeated.of} runs.`,
+    ...(format.runner === 'node' ? ['// To run this test, pass this file to `node --test`.'] : []),
+    ...formatImports(target, format),
+    '',
+    ...(format.runner === 'jest' ? jestLines : nodeLines),
+    '',
+  ].join('\n');
 }
 
-function formatImports(target: TestTargetInfo, isTypeScript: boolean): readonly string[] {
+function isJestInstalled(directory: string): boolean {
+  try {
+    createRequire(path.join(directory, 'package.json')).resolve('jest');
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function formatImports(target: TestTargetInfo, { runner, isTypeScript }: TestFormat): readonly string[] {
   const formatImport = (names: string, packageName: string): string =>
     isTypeScript
       ? `import { ${names} } from '${packageName}';`
       : `const { ${names} } = require('${packageName}');`;
-  const targetImports = Object.entries(target.builderImports ?? {});
+  const targetImports = Object.entries(target.builderImports ?? {}).map(([name, packageName]) =>
+    formatImport(name, packageName),
+  );
 
+  if (runner === 'node')
+    return [
+      formatImport('test', 'node:test'),
+      formatImport('assertHolds, Lab', 'aethel-chaos'),
+      ...targetImports,
+    ];
   return [
     formatImport(isTypeScript ? 'Lab, type Step' : 'Lab', 'aethel-chaos'),
-    ...targetImports.map(([name, packageName]) => formatImport(name, packageName)),
+    ...targetImports,
     isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
   ];
 }
