@@ -236,8 +236,9 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   refuse: {
     rank: 32,
     point: 'link',
-    fields: { lose: 'request', first: 'all' },
-    description: `every connection is closed at its next request, for ${LONG_FAULT_MS / 1_000} s`,
+    // A subscriber sends no further request on its open connection, so that connection is closed first.
+    fields: { lose: 'request', first: 'all', fresh: true },
+    description: `every connection is closed without a response, for ${LONG_FAULT_MS / 1_000} s`,
     holdMs: LONG_FAULT_MS,
     isLong: true,
   },

@@ -14,7 +14,7 @@ const SWEEP = ['sweep', '--target', 'test/sweep/cases/target.yml', '--out', path
 const FINDINGS = {
   S01: /^No recovery: .* when the service .*\[server\]\.\n.*\n.*NOSCRIPT/m,
   S02: /^(Hanging call|No recovery): .* when the connection closes after the response \[.*select now/m,
-  S05: /^(Hanging call|No recovery): .* when every connection is closed at its next request, for 45 s/m,
+  S05: /^(Hanging call|No recovery): .* when every connection is closed without a response, for 45 s/m,
   S06: /^Hanging call: .* when the open connections go silent for ever/m,
   S07: /^No recovery: .* when a .* the start \[app (starts before server|→ server: show timezone)\]/m,
   S09: /^Lost item: .* the response (is )?(503|429) \[app → server: POST \/events\/\*\]/m,
