@@ -1,6 +1,7 @@
 /** Real commands as workloads, evaluated by the checker `assertions`. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { jest } from '@jest/globals';
 import { CheckerSet } from '../core/checker.ts';
 import { LAB_EVENTS } from '../core/history/events.ts';
 import { History } from '../core/history/history.ts';
@@ -29,6 +30,17 @@ it('is undecided about an unnamed assertion, and says how to name it', async () 
   const { finding } = await runSuite(PRINT_ORDER, {});
   expect(finding?.verdict).toBe('unknown');
   expect(finding?.detail).toMatch(/exists 2 times.*--assertion.*--expected-error/);
+});
+
+it('runs a suite of node:test, also if node:test has started the lab', async () => {
+  const environment = jest.replaceProperty(process, 'env', { ...process.env, NODE_TEST_CONTEXT: 'child-v8' });
+  const script = "console.error('ASSERTION: the context is', process.env.NODE_TEST_CONTEXT);";
+
+  const { finding } = await runSuite(script, { assertion: '^ASSERTION' }).finally(() =>
+    environment.restore(),
+  );
+
+  expect(finding?.violations[0]?.what).toContain('the context is undefined');
 });
 
 it('passes for an expected error', async () => {

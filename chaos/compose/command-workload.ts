@@ -65,6 +65,8 @@ async function runCommand(
 function createEnvironment(cluster: Cluster, { url, id, setup }: Invocation['context']): NodeJS.ProcessEnv {
   return {
     ...process.env,
+    // `node --test` sets this variable for its tests. A command that inherits it would skip its own tests.
+    NODE_TEST_CONTEXT: undefined,
     ...createPortVariables(cluster),
     LAB_URL: String(url),
     LAB_ID: String(id),
