@@ -4,8 +4,9 @@
  *
  * 1. The most likely suspect alone.
  * 2. Each other suspect alone.
- * 3. One suspect several times in a row, which reveals damage that accumulates or that occurs by chance.
- * 4. All trials that the project had gone through, shrunk to the fewest that still fail.
+ * 3. A related trial that has not run yet, which may cause every time what a suspect has caused by chance.
+ * 4. One suspect several times in a row, which reveals damage that accumulates or that occurs by chance.
+ * 5. All trials that the project had gone through, shrunk to the fewest that still fail.
  *
  * A failure is dismissed only if every candidate has really run, and has passed all checks.
  */
@@ -29,6 +30,8 @@ export interface ConfirmationOptions {
   readonly repeats: number;
   /** Returns whether a trial's point is reached only on a project with empty volumes. */
   readonly needsEmptyProject: (trial: Trial) => boolean;
+  /** Lists the trials without an outcome that disturb the same service as a suspect, and that fit into one run. */
+  readonly listRelatedTrials: (suspect: Trial) => readonly Trial[];
   /** Receives each failure that the finding may not cover in the end. */
   readonly onStrayFailure: (trials: readonly Trial[], failure: StrayFailure) => void;
   /** Called whenever the finding has changed. */
@@ -70,6 +73,7 @@ export class Confirmation {
 
     await this.#tryAlone(mainSuspect);
     if (!this.#isReliable()) await this.#tryOtherSuspects(otherSuspects);
+    if (!this.#isReliable()) await this.#tryRelatedTrials(mainSuspect);
     if (!this.#isReliable()) await this.#tryRepeated(this.#finding.reproduction?.steps[0] ?? mainSuspect);
     if (this.#finding.reproduction === null) await this.#tryHistory();
   }
@@ -92,6 +96,25 @@ export class Confirmation {
       if (result.failure !== null && !this.#isReliable())
         await this.#measure([suspect], Promise.resolve(result));
     }
+  }
+
+  /** Runs the related trials together. If that causes the same failure, the most likely of them runs alone. */
+  async #tryRelatedTrials(suspect: Trial): Promise<void> {
+    const { listRelatedTrials, runTrials } = this.#options;
+    const { seed, evidence } = this.#finding;
+    const trials = listRelatedTrials(suspect);
+    if (trials.length === 0) return;
+
+    const result = await runTrials({ trials, seed, project: 'new', isConfirmation: true });
+    this.#reportStrayFailure(trials, result);
+
+    const [relatedSuspect] = result.failure?.suspects ?? [];
+    const isSameFailure = result.failure?.evidence.symptom === evidence.symptom;
+    if (relatedSuspect === undefined || !isSameFailure) return;
+
+    await this.#tryAlone(relatedSuspect);
+    if (this.#finding.reproduction === null)
+      this.#finding.doubt ??= 'it occurred again under other faults, but not under one of them alone';
   }
 
   async #tryRepeated(trial: Trial): Promise<void> {

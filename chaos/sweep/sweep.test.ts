@@ -150,6 +150,28 @@ describe('a failure', () => {
     expect(progressLines.join('\n')).not.toContain('in a row');
   });
 
+  it('is blamed on a fault that always causes it, if the first suspect has caused it by chance', async () => {
+    const failsByChance = failOnce('calls-end', 'passed');
+    const model: ProjectModel = (history, request) =>
+      history.at(-1) === 'close b' ? 'calls-end' : failsByChance(history, request);
+
+    const { state } = await sweepModel(model, { failFast: true });
+
+    expect(state.findings[0]?.suspects.map(getTrialKey)).not.toContain('close b');
+    expect(listSteps(state.findings)).toEqual([['close b']]);
+  });
+
+  it('is not dismissed if it recurs only among the related trials', async () => {
+    const failsOnce = failOnce('recovery', 'passed');
+    const model: ProjectModel = (history, request) =>
+      request.project === 'new' && history.at(-1) === 'close a' ? 'recovery' : failsOnce(history, request);
+
+    const { verdict, text } = await sweepModel(model);
+
+    expect(verdict).toBe('inconclusive');
+    expect(text).toContain('it occurred again under other faults');
+  });
+
   it('keeps the results of the process faults before it', async () => {
     const state = createSweepState([SERVICE_POINT]);
 

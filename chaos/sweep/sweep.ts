@@ -456,6 +456,7 @@ export class Sweep {
       repeats,
       reportProgress,
       needsEmptyProject: (trial) => this.#needsEmptyProject(trial),
+      listRelatedTrials: (suspect) => this.#listRelatedTrials(suspect, finding),
       onStrayFailure: (trials, failure) => this.#recordStrayFailure(trials, failure),
       onChange: () => {
         saveState();
@@ -475,6 +476,15 @@ export class Sweep {
       this.#confirmations.delete(finding);
       ended.resolve();
     }
+  }
+
+  #listRelatedTrials(suspect: Trial, finding: SweepFinding): readonly Trial[] {
+    const suspectKeys = finding.suspects.map(getTrialKey);
+    const isRelated = (trial: Trial): boolean =>
+      trial.point.victim === suspect.point.victim && !suspectKeys.includes(getTrialKey(trial));
+    return this.pendingTrials
+      .filter((trial) => isRelated(trial) && this.#canShareRun(trial))
+      .slice(0, MAX_BATCH_SIZE);
   }
 
   /** Gives the suspects their outcomes after a confirmation, and dismisses a failure that was only timing noise. */
