@@ -43,7 +43,13 @@ export const syscall: FaultKind<InferSpec<typeof SYSCALL_FIELDS>> = {
   // A sweep repeats a recorded run many times, each time with one fault at one point. It tries these variants at each
   // recorded system call. Among all kinds of fault, the variants with a lower `rank` are tried first.
   sweepVariants: {
-    'kill-in': { rank: 10, point: 'syscall', description: 'the service is killed during the system call' },
+    'kill-in': {
+      rank: 10,
+      point: 'syscall',
+      description: 'the service is killed during the system call',
+      // Only some of the writes to a file carry data that the service has already acknowledged.
+      repetitions: 5,
+    },
     EIO: {
       rank: 16,
       point: 'syscall',

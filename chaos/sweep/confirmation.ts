@@ -19,7 +19,7 @@ import { waitForAll } from '../core/util/promises.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
 import type { Reproduction, StrayFailure, SweepFinding } from './state.ts';
 import type { ProjectChoice, RunFailure, TrialExecutor, TrialRunResult } from './trial-run.ts';
-import { getTrialKey } from './trials.ts';
+import { getTrialKey, repeatTrial } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
 
 export interface ConfirmationOptions {
@@ -49,7 +49,7 @@ interface Attempt extends TrialRunResult {
  * leaks exhaust a typical pool of ten connections.
  */
 const MAX_REPETITIONS = 12;
-/** A sequence of repetitions is never shortened below this length, because an early failure may have been chance. */
+/** A failure after fewer repetitions than this is taken for chance, and not for damage that has accumulated. */
 const MIN_REPETITIONS = 3;
 const MAX_SHRINKING_RUNS = 12;
 
@@ -74,7 +74,8 @@ export class Confirmation {
     await this.#tryAlone(mainSuspect);
     if (!this.#isReliable()) await this.#tryOtherSuspects(otherSuspects);
     if (!this.#isReliable()) await this.#tryRelatedTrials(mainSuspect);
-    if (!this.#isReliable()) await this.#tryRepeated(this.#finding.reproduction?.steps[0] ?? mainSuspect);
+    if (!this.#hasAlwaysFailed())
+      await this.#tryRepeated(this.#finding.reproduction?.steps[0] ?? mainSuspect);
     if (this.#finding.reproduction === null) await this.#tryHistory();
   }
 
@@ -124,13 +125,15 @@ export class Confirmation {
     const result = await this.#run(allRepetitions, 'empty');
     if (result.failure === null) return;
 
-    // The run has ended at the failure, so its history shows how many repetitions were needed.
-    const neededCount = Math.max(MIN_REPETITIONS, result.failure.history.length);
-    if (neededCount < MAX_REPETITIONS) {
+    // The run has ended at the failure, so its history shows how many repetitions were needed. A failure that occurs by
+    // chance keeps all repetitions, because it is often rarer in a test than on a machine that runs many copies.
+    const neededCount = result.failure.history.length;
+    const occursByChance = this.#finding.reproduction !== null || neededCount < MIN_REPETITIONS;
+    if (!occursByChance && neededCount < MAX_REPETITIONS) {
       const fewerRepetitions = repeatTrial(trial, neededCount);
       await this.#measure(fewerRepetitions, this.#run(fewerRepetitions, 'empty'));
     }
-    if (!this.#isReliable()) await this.#measure(allRepetitions, Promise.resolve(result));
+    if (!this.#hasAlwaysFailed()) await this.#measure(allRepetitions, Promise.resolve(result));
   }
 
   async #tryHistory(): Promise<void> {
@@ -161,7 +164,7 @@ export class Confirmation {
 
     // Shrinking may have singled out a trial that fails only by chance.
     const [onlyStep, ...otherSteps] = smallest.steps;
-    if (onlyStep !== undefined && otherSteps.length === 0 && !this.#isReliable())
+    if (onlyStep !== undefined && otherSteps.length === 0 && !this.#hasAlwaysFailed())
       await this.#tryRepeated(onlyStep);
   }
 
@@ -300,6 +303,11 @@ export class Confirmation {
     return reproduction !== null && computeFailureRate(reproduction) >= MIN_RELIABLE_FAILURE_RATE;
   }
 
+  #hasAlwaysFailed(): boolean {
+    const { reproduction } = this.#finding;
+    return reproduction !== null && computeFailureRate(reproduction) === 1;
+  }
+
   #isLong(trial: Trial): boolean {
     return this.#options.variants.getVariant(trial).isLong === true;
   }
@@ -333,8 +341,4 @@ function summarizeRuns(
   const repeated = { failed: failedRuns.length, of: decidedRuns.length };
   const hasFailedAsTest = failedRuns.some((result) => result.hadEmptyProject);
   return { evidence: mainFailure.evidence, reproduction: { steps, repeated, hasFailedAsTest, contrast } };
-}
-
-function repeatTrial(trial: Trial, count: number): readonly Trial[] {
-  return Array.from({ length: count }, () => trial);
 }

@@ -53,6 +53,8 @@ const TYPICAL_TRIAL_MS = {
   link: 10_000,
   'start-up': 10_000,
 };
+/** A further repetition within a trial costs about one restart of a service. */
+const TYPICAL_REPETITION_MS = 4_000;
 /** A trial waits for about this many calls: one that the fault hits, one that overlaps its end, and one afterwards. */
 const CALLS_PER_TRIAL = 3;
 
@@ -139,7 +141,8 @@ export function getMessageIntervalMs({ slowestCallMs }: CleanRunProfile): number
 export function estimateTrialMs(variant: SweepVariant, profile: CleanRunProfile): number {
   const startMs = variant.point === 'start-up' || variant.isPermanent === true ? profile.startMs : 0;
   const callsMs = CALLS_PER_TRIAL * profile.slowestCallMs;
-  return TYPICAL_TRIAL_MS[variant.point] + (variant.holdMs ?? 0) + startMs + callsMs;
+  const repetitionsMs = ((variant.repetitions ?? 1) - 1) * (TYPICAL_REPETITION_MS + callsMs);
+  return TYPICAL_TRIAL_MS[variant.point] + (variant.holdMs ?? 0) + startMs + callsMs + repetitionsMs;
 }
 
 /** Estimates how long it takes to reproduce a failure once. */

@@ -17,6 +17,7 @@ const SERVICE_POINT: FaultPoint = {
   aim: {},
   traits: ['first-replica', 'dependency'],
 };
+const WRITE_POINT: FaultPoint = { kind: 'syscall', name: 'log', victim: 'db', aim: {}, traits: [] };
 
 describe('a sweep of a sound project', () => {
   it('runs each trial once on one project, and says what it has not checked', async () => {
@@ -26,6 +27,15 @@ describe('a sweep of a sound project', () => {
     expect(text).toContain('30 trials at 5 fault points: 30 passed.');
     expect(text).toMatch(/^Not checked:\n {2}lost or duplicated data, which goes unnoticed/m);
     expect(text).toContain('faults of whole services, because the recording showed no place for them');
+  });
+
+  it('passes a kill during a write that occurs only once', async () => {
+    const model: ProjectModel = (history) =>
+      history.at(-1) === 'kill-in log' && history.length > 1 ? 'not reached' : 'passed';
+
+    const { text } = await sweepModel(model, { state: createSweepState([WRITE_POINT]) });
+
+    expect(text).toContain('3 trials at 1 fault points: 3 passed.');
   });
 
   it('runs as many trials at once as it has jobs', async () => {
@@ -159,6 +169,28 @@ describe('a failure', () => {
 
     expect(state.findings[0]?.suspects.map(getTrialKey)).not.toContain('close b');
     expect(listSteps(state.findings)).toEqual([['close b']]);
+  });
+
+  it('gets twelve repetitions if it occurs in only four of five runs', async () => {
+    let firstAttemptCount = 0;
+    const model: ProjectModel = (history, { isConfirmation = false, trials }) => {
+      if (history.at(-1) !== 'lose-response a') return 'passed';
+      if (isConfirmation && trials.length === 1) firstAttemptCount += 1;
+      return firstAttemptCount === 2 && trials.length === 1 ? 'passed' : 'recovery';
+    };
+
+    const { state } = await sweepModel(model, { failFast: true });
+
+    expect(listSteps(state.findings)).toEqual([Array.from({ length: 12 }, () => 'lose-response a')]);
+  });
+
+  it('is found if only the fifth kill during a write causes it', async () => {
+    const model: ProjectModel = (history) =>
+      history.filter((key) => key === 'kill-in log').length === 5 ? 'no-lost-items' : 'passed';
+
+    const { verdict } = await sweepModel(model, { state: createSweepState([WRITE_POINT]), failFast: true });
+
+    expect(verdict).toBe('fail');
   });
 
   it('is not dismissed if it recurs only among the related trials', async () => {

@@ -16,7 +16,7 @@ import type { PointSelection } from './points.ts';
 import { isBug } from './state.ts';
 import type { StrayFailure, SweepFinding, SweepState, TrialOutcome } from './state.ts';
 import type { RunFailure, TrialExecutor, TrialResult, TrialRunResult } from './trial-run.ts';
-import { getTrialKey } from './trials.ts';
+import { getTrialKey, repeatTrial } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
 
 export interface SweepLoopOptions {
@@ -224,7 +224,8 @@ export class Sweep {
 
   #canShareRun(trial: Trial): boolean {
     if (this.#isolatedKeys.has(getTrialKey(trial)) || this.#needsEmptyProject(trial)) return false;
-    if (this.#options.variants.getVariant(trial).isLong === true) return false;
+    const { isLong = false, repetitions = 1 } = this.#options.variants.getVariant(trial);
+    if (isLong || repetitions > 1) return false;
     // If every run needs a new project, a run for each trial would spend most of its time on starts.
     return trial.point.kind === 'message' || this.#state.profile.needsNewProjects;
   }
@@ -273,8 +274,11 @@ export class Sweep {
 
   async #runBatch(batch: readonly Trial[]): Promise<void> {
     const project = batch.some((trial) => this.#needsEmptyProject(trial)) ? 'empty' : 'any';
+    const steps = batch.flatMap((trial) =>
+      repeatTrial(trial, this.#options.variants.getVariant(trial).repetitions ?? 1),
+    );
     const result = await this.#whileBusy(batch, () =>
-      this.#options.runTrials({ trials: batch, seed: this.#state.seed, project }),
+      this.#options.runTrials({ trials: steps, seed: this.#state.seed, project }),
     );
 
     this.#consecutiveProblemCount = result.problem === null ? 0 : this.#consecutiveProblemCount + 1;
@@ -283,8 +287,11 @@ export class Sweep {
       return;
     }
 
-    for (const [index, trialResult] of result.trialResults.entries())
-      this.#recordTrialResult(batch[index] as Trial, trialResult, { hadEmptyProject: project === 'empty' });
+    for (const trial of batch) {
+      const trialResult = combineRepetitions(trial, steps, result.trialResults);
+      if (trialResult !== null)
+        this.#recordTrialResult(trial, trialResult, { hadEmptyProject: project === 'empty' });
+    }
     if (result.failure !== null) await this.#handleFailure(result.failure);
   }
 
@@ -530,4 +537,23 @@ export class Sweep {
   #setOutcome(trial: Trial, outcome: TrialOutcome): void {
     this.#state.outcomes[getTrialKey(trial)] = outcome;
   }
+}
+
+/**
+ * Combines the results of a trial's repetitions. One injected fault is enough, because a service may make a call only
+ * once. Returns null if the run has ended before the last repetition had a result.
+ *
+ * @param results The results of the first steps, in their order.
+ */
+function combineRepetitions(
+  trial: Trial,
+  steps: readonly Trial[],
+  results: readonly TrialResult[],
+): TrialResult | null {
+  const lastResult = results[steps.lastIndexOf(trial)];
+  if (lastResult === undefined) return null;
+
+  const ownResults = results.filter((_, index) => steps[index] === trial);
+  const { outcome } = ownResults.find((result) => result.outcome.status === 'passed') ?? lastResult;
+  return { outcome, callErrors: ownResults.flatMap((result) => result.callErrors) };
 }

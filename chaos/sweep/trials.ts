@@ -24,6 +24,11 @@ export function getTrialKey(trial: Trial): string {
   return `${trial.variant} ${trial.point.name}`;
 }
 
+/** Returns a sequence in which the trial occurs `count` times. */
+export function repeatTrial(trial: Trial, count: number): readonly Trial[] {
+  return Array.from({ length: count }, () => trial);
+}
+
 /**
  * A fault on a periodic message takes effect only when that message is sent again. The fault is therefore extended by
  * this many intervals between two such messages.

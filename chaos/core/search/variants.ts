@@ -110,6 +110,11 @@ export interface SweepVariant extends Variant {
    * trials run last, and get longer time limits.
    */
   readonly isLong?: boolean;
+  /**
+   * How often a trial injects the fault in a row. Set this if the effect depends on what the system is doing at that
+   * very moment. Default: 1.
+   */
+  readonly repetitions?: number;
   /** Whether the fault cannot be undone, so that the project must not be used for another trial. */
   readonly isPermanent?: boolean;
   /**
