@@ -6,7 +6,7 @@
  */
 
 /** The file counts CPU time in ticks. On every Linux system, a second has 100 ticks (USER_HZ). */
-const MS_PER_TICK = 10;
+export const MS_PER_TICK = 10;
 
 /** The positions of the fields, counted from the first field after the process name. */
 const STATE_INDEX = 0;

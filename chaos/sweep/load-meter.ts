@@ -1,12 +1,15 @@
 /**
- * Measures how much processor time one copy of a project needs under its workload. A sweep (see ./command.ts) derives
- * from it how many copies the machine can run at once.
+ * Measures how much processor time one copy of a project needs under its workload, and how much is left. A sweep
+ * (see ./command.ts) derives from it how many copies the machine can run at once.
  */
+import { MS_PER_TICK } from '../backends/proc-stat.ts';
 import type { TargetCluster } from '../compose/cluster.ts';
 
 /** The resources of the machine that runs the containers, which may differ from the lab's machine. */
 export interface EngineResources {
   readonly coreCount: number;
+  /** The average number of cores that were idle while one copy was running. */
+  readonly idleCoreCount: number;
   readonly memoryBytes: number;
 }
 
@@ -14,6 +17,8 @@ export interface EngineResources {
 const OVERHEAD_FACTOR = 1.3;
 /** Even an idle copy needs this share of a core, because its containers are started, restarted and checked. */
 const MIN_CORES_PER_COPY = 0.25;
+/** Trials mostly wait, so this many copies pay off even if other programs keep all cores busy. */
+const MIN_COPIES_ON_BUSY_MACHINE = 2;
 /** An estimate for one node together with its sidecar and its proxy. */
 const MEMORY_PER_NODE_BYTES = 300 * 2 ** 20;
 const USABLE_MEMORY_SHARE = 0.5;
@@ -24,14 +29,16 @@ export class LoadMeter {
   readonly #cluster: TargetCluster;
   readonly #startedAt = performance.now();
   readonly #initialCpuMs: number;
+  readonly #initialIdleMs: number;
 
-  private constructor(cluster: TargetCluster, initialCpuMs: number) {
+  private constructor(cluster: TargetCluster, initialCpuMs: number, initialIdleMs: number) {
     this.#cluster = cluster;
     this.#initialCpuMs = initialCpuMs;
+    this.#initialIdleMs = initialIdleMs;
   }
 
   static async start(cluster: TargetCluster): Promise<LoadMeter> {
-    return new LoadMeter(cluster, await readCpuTimeMs(cluster));
+    return new LoadMeter(cluster, await readCpuTimeMs(cluster), await readIdleTimeMs(cluster));
   }
 
   /** Returns how many copies can run at once, judging by the load since `start`. */
@@ -40,11 +47,13 @@ export class LoadMeter {
     if (!cluster.allowsOtherCopies) return 1;
 
     const usedCpuMs = (await readCpuTimeMs(cluster)) - this.#initialCpuMs;
-    const usedCores = usedCpuMs / (performance.now() - this.#startedAt);
+    const idleMs = (await readIdleTimeMs(cluster)) - this.#initialIdleMs;
+    const elapsedMs = performance.now() - this.#startedAt;
+
     const info = (await cluster.engine.container.dockerode.info()) as { NCPU: number; MemTotal: number };
     return computeCopyLimit(
-      { coreCount: info.NCPU, memoryBytes: info.MemTotal },
-      usedCores,
+      { coreCount: info.NCPU, idleCoreCount: idleMs / elapsedMs, memoryBytes: info.MemTotal },
+      usedCpuMs / elapsedMs,
       cluster.nodes.length,
     );
   }
@@ -52,11 +61,13 @@ export class LoadMeter {
 
 /** @param usedCores The average number of cores that one copy and its clients keep busy. */
 export function computeCopyLimit(
-  { coreCount, memoryBytes }: EngineResources,
+  { coreCount, idleCoreCount, memoryBytes }: EngineResources,
   usedCores: number,
   nodeCount: number,
 ): number {
-  const processorLimit = coreCount / Math.max(MIN_CORES_PER_COPY, OVERHEAD_FACTOR * usedCores);
+  const coresPerCopy = Math.max(MIN_CORES_PER_COPY, OVERHEAD_FACTOR * usedCores);
+  const freeCoreLimit = Math.max(MIN_COPIES_ON_BUSY_MACHINE, 1 + idleCoreCount / coresPerCopy);
+  const processorLimit = Math.min(coreCount / coresPerCopy, freeCoreLimit);
   const memoryLimit = (USABLE_MEMORY_SHARE * memoryBytes) / (nodeCount * MEMORY_PER_NODE_BYTES);
   return Math.max(1, Math.floor(Math.min(processorLimit, memoryLimit, MAX_COPIES)));
 }
@@ -68,4 +79,14 @@ async function readCpuTimeMs(cluster: TargetCluster): Promise<number> {
   const { user: userMicroseconds, system: systemMicroseconds } = process.cpuUsage();
   const labTimeMs = (userMicroseconds + systemMicroseconds) / 1_000;
   return nodeTimesMs.reduce((totalMs, nodeMs) => totalMs + nodeMs, labTimeMs);
+}
+
+/** Returns how long the cores of the engine's machine have been idle, in total. Returns 0 if that cannot be read. */
+async function readIdleTimeMs({ nodes }: TargetCluster): Promise<number> {
+  // A container sees the file /proc/stat of its machine. Its first line has the idle and the waiting ticks of all
+  // cores.
+  const script = 'read -r _ _ _ _ idle waiting _ </proc/stat && echo $((idle + waiting))';
+  const runningNode = nodes.find(({ state }) => state === 'running');
+  const ticks = await runningNode?.sidecar.runScript(script, '').catch(() => undefined);
+  return MS_PER_TICK * Number(ticks ?? 0);
 }
