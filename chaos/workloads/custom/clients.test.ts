@@ -54,9 +54,26 @@ it('leaves a slow call enough time to recover if no claim sets a limit', async (
   expect(await settle(clients.recover(history.now()))).toBe('done');
 });
 
+it('lets all clients call at the same moment once a second', async () => {
+  const { clients, history } = createClients(
+    { durationMs: 1, works: true },
+    {},
+    { clients: 4, everyMs: 200 },
+  );
+  const callTimes: number[] = [];
+  history.addListener(({ type, time }) => type === 'invoke' && callTimes.push(time));
+
+  await settle(clients.start());
+  await jest.advanceTimersByTimeAsync(10_000);
+
+  const bursts = [...Map.groupBy(callTimes, (time) => time).values()].filter(({ length }) => length === 4);
+  expect(bursts.length).toBeGreaterThanOrEqual(8);
+});
+
 function createClients(
   call: { readonly durationMs: number; readonly works: boolean },
   claims: RunClaims = {},
+  pace = { clients: 1, everyMs: 0 },
 ) {
   const history = new History(null);
   history.useClock(VIRTUAL_TIME);
@@ -68,7 +85,7 @@ function createClients(
   };
 
   const clients = new CustomClients(context, [], {
-    workloads: [{ name: 'command', clients: 1, everyMs: 0, calls: ['run'], hasItems: false }],
+    workloads: [{ name: 'command', ...pace, calls: ['run'], hasItems: false }],
     checkNames: [],
     claims,
     successLimitMs: 30_000,

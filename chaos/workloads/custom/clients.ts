@@ -70,6 +70,13 @@ interface CallStatus {
  */
 export const DEFAULT_SETTLE_LIMIT_MS = 20_000;
 const DEFAULT_CLIENT_COUNT = 4;
+/**
+ * At regular intervals, all clients of a workload call at the same moment. A service uses the spare connections of its
+ * pools only then, so a broken spare connection would otherwise go unnoticed.
+ */
+const MIN_BURST_INTERVAL_MS = 1_000;
+/** The interval is at least this many pauses long, so that the bursts hardly add to the load. */
+const PAUSES_PER_BURST = 4;
 const POLL_INTERVAL_MS = 250;
 const PROGRESS_INTERVAL_MS = 20_000;
 /** After a fault, a client must end its open call before it can make a call that shows the recovery. */
@@ -272,7 +279,9 @@ export class CustomClients implements WorkloadClients {
       await this.#performCall(workload, functionName, clientIndex);
 
       const jitterFactor = 0.5 + random();
-      await time.wait(workload.everyMs * jitterFactor, signal);
+      const burstIntervalMs = Math.max(MIN_BURST_INTERVAL_MS, PAUSES_PER_BURST * workload.everyMs);
+      const untilBurstMs = burstIntervalMs - (time.now() % burstIntervalMs);
+      await time.wait(Math.min(workload.everyMs * jitterFactor, untilBurstMs), signal);
     }
   }
 
