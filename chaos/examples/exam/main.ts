@@ -18,6 +18,8 @@ import type { Bug, BugVersion, ComposeVariables } from './bugs.ts';
 const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const TEST_RUN_COUNT = 5;
 const MIN_FAILED_TEST_RUNS = 4;
+/** The exam gives up on a bug after this many findings that are other bugs. */
+const MAX_FINDINGS = 3;
 const EXIT_CODE_INTERRUPTED = 130;
 /** Matches the output of a test that has failed because of the bug, and not because of an error in the chaos tool. */
 const VIOLATION_MESSAGE = / is violated: |the run has ended: fail/;
@@ -66,27 +68,43 @@ for (const [name, bug] of Object.entries(BUGS)) {
 }
 console.log(['', ...summaryLines].join('\n'));
 
-/** Sweeps the buggy version until the first finding, and runs the generated test on the fixed and the buggy version. */
+/**
+ * Sweeps the buggy version until a finding has a test that passes on the fixed version, and then runs that test on the
+ * buggy version. A library may have further bugs, so the sweep is resumed after any other finding.
+ */
 async function examineBug(bug: Bug, outputDirectory: string): Promise<ExamResult> {
-  const { findings } = await runSweep(bug, 'buggy', outputDirectory, ['--fail-fast']);
-  const [finding] = findings;
-  const [testFile] = globSync(`${outputDirectory}/*.test.ts`, { cwd: PROJECT_ROOT });
-  if (finding === undefined || testFile === undefined) return { isSuccess: false, summary: 'MISSED' };
+  const examinedTestFiles = new Set<string>();
+  let resumeArgs: readonly string[] = [];
 
-  const fixedVersionRun = await runNpmScript(['test', '--', testFile], bug.getVariables('fixed'));
-  const passesOnFixedVersion = fixedVersionRun.exitCode === 0;
-  const failureCount = passesOnFixedVersion ? await countFailuresOnBuggyVersion(bug, testFile) : 0;
-  const isFound = failureCount >= MIN_FAILED_TEST_RUNS;
+  for (let otherFindingCount = 0; otherFindingCount < MAX_FINDINGS; otherFindingCount += 1) {
+    const { findings, directory } = await runSweep(bug, 'buggy', outputDirectory, [
+      '--fail-fast',
+      ...resumeArgs,
+    ]);
+    const finding = findings[otherFindingCount];
+    if (finding === undefined)
+      return { isSuccess: false, summary: `MISSED, with ${otherFindingCount} other findings` };
+    resumeArgs = ['--resume', directory];
 
-  const status = isFound ? 'found' : 'MISSED';
-  const elapsedTime = `after ${Math.round(finding.foundAtMs / 1_000)} s`;
-  const testOutcome = passesOnFixedVersion
-    ? `its test failed ${failureCount} of ${TEST_RUN_COUNT} times`
-    : 'its test also fails on the fixed version';
-  return {
-    isSuccess: isFound,
-    summary: `${status} ${elapsedTime}: ${finding.checker}, ${finding.fault}; ${testOutcome}`,
-  };
+    const testFiles = globSync(`${outputDirectory}/*.test.ts`, { cwd: PROJECT_ROOT });
+    const testFile = testFiles.find((file) => !examinedTestFiles.has(file));
+    if (testFile === undefined) continue;
+    examinedTestFiles.add(testFile);
+
+    const fixedVersionRun = await runNpmScript(['test', '--', testFile], bug.getVariables('fixed'));
+    if (fixedVersionRun.exitCode !== 0) continue;
+
+    const failureCount = await countFailuresOnBuggyVersion(bug, testFile);
+    const isFound = failureCount >= MIN_FAILED_TEST_RUNS;
+    const elapsedTime = `after ${otherFindingCount} other findings and ${Math.round(finding.foundAtMs / 1_000)} s`;
+    return {
+      isSuccess: isFound,
+      summary:
+        `${isFound ? 'found' : 'MISSED'} ${elapsedTime}: ${finding.checker}, ${finding.fault}; ` +
+        `its test failed ${failureCount} of ${TEST_RUN_COUNT} times`,
+    };
+  }
+  return { isSuccess: false, summary: `MISSED, with ${MAX_FINDINGS} other findings` };
 }
 
 async function countFailuresOnBuggyVersion(bug: Bug, testFile: string): Promise<number> {
@@ -125,8 +143,8 @@ async function runSweep(
   const { stdout } = await runNpmScript(args, bug.getVariables(version));
 
   // If the command fails before the sweep begins, its JSON output has no verdict and no findings.
-  const { verdict = 'error', findings = [] } = JSON.parse(stdout) as Partial<SweepResult>;
-  return { verdict, findings };
+  const { verdict = 'error', findings = [], directory = '' } = JSON.parse(stdout) as Partial<SweepResult>;
+  return { verdict, findings, directory };
 }
 
 /** Runs `npm run` with these arguments and additional environment variables, and collects its standard output. */
