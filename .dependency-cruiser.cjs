@@ -103,7 +103,8 @@ module.exports = {
       to: {
         dependencyTypesNot: ['core'],
         pathNot: [
-          '^chaos/(api/|core/util/program\\.ts$|workloads/(adapter/adapter-types|custom/(host|types))\\.ts$)',
+          '^chaos/(api/|core/(util/program|wire-protocol)\\.ts$)',
+          '^chaos/workloads/(adapter/adapter-types|custom/(host|types))\\.ts$',
           'node_modules/birpc/',
         ],
       },

@@ -1,20 +1,35 @@
 name: Aethel chaos lab
 description: Breaks a compose project, proves that each fault took effect, and judges its claims (docs/how-to/ci.md)
 inputs:
+  mode:
+    description: gate, sweep, or merge to combine the shards of a sweep that earlier jobs have uploaded
+    default: gate
   target:
-    description: the file that describes the project
-    required: true
+    description: the file that describes the project; only the mode merge needs none
+    default: ''
   scenario:
     description: a scenario of the target's gate, or a file; without it, the whole gate runs
     default: ''
   seed:
-    description: decides which nodes are hit; default random
+    description: decides which nodes are hit; default random, and for a sweep the number of the workflow's run
     default: ''
   allow-skip:
     description: scenarios of the gate that may be unsupported on this runner, separated by blanks
     default: ''
+  shard:
+    description: the part of the gate or the sweep that this job runs, such as 2/3
+    default: ''
+  baseline:
+    description: for a sweep, the file with the accepted findings
+    default: ''
+  duration:
+    description: for a sweep, a time such as 10m, after which the job passes if it has found nothing new
+    default: ''
+  only:
+    description: for a sweep, the kinds of fault point, separated by blanks; default all
+    default: ''
   artifact:
-    description: name of the artifact with the reports
+    description: name of the artifact with the reports; a shard appends its number, as in chaos-results-shard-2
     default: chaos-results
 outputs:
   verdict:
@@ -26,25 +41,40 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: fetch the results of the shards
+      if: ${{ inputs.mode == 'merge' }}
+      uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      with:
+        pattern: ${{ inputs.artifact }}-shard-*
+        path: ${{ runner.temp }}/chaos-shards
     - id: lab
       name: install the lab, and break the project
       shell: bash
       env:
+        AETHEL_LAB_MODE: ${{ inputs.mode }}
         AETHEL_LAB_TARGET: ${{ inputs.target }}
         AETHEL_LAB_SCENARIO: ${{ inputs.scenario }}
         AETHEL_LAB_SEED: ${{ inputs.seed }}
         AETHEL_LAB_ALLOW_SKIP: ${{ inputs.allow-skip }}
+        AETHEL_LAB_SHARD: ${{ inputs.shard }}
+        AETHEL_LAB_BASELINE: ${{ inputs.baseline }}
+        AETHEL_LAB_DURATION: ${{ inputs.duration }}
+        AETHEL_LAB_ONLY: ${{ inputs.only }}
       run: |
-        export AETHEL_LAB_RESULTS=$RUNNER_TEMP/chaos-results
+        export AETHEL_LAB_RESULTS=$RUNNER_TEMP/chaos-results AETHEL_LAB_SHARDS=$RUNNER_TEMP/chaos-shards
+        export AETHEL_LAB_BUILD_NUMBER=$GITHUB_RUN_NUMBER
         code=0
         "$GITHUB_ACTION_PATH/.ci/check-target" || code=$?
         verdicts=(pass fail inconclusive)
         echo "verdict=${verdicts[$code]:-error}" >>"$GITHUB_OUTPUT"
         echo "report=$(readlink -m "$AETHEL_LAB_RESULTS/latest")" >>"$GITHUB_OUTPUT"
+        echo "suffix=${AETHEL_LAB_SHARD:+-shard-${AETHEL_LAB_SHARD%/*}}" >>"$GITHUB_OUTPUT"
         exit "$code"
     - name: keep the reports
       if: ${{ !cancelled() }}
       uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
       with:
-        name: ${{ inputs.artifact }}
+        name: ${{ inputs.artifact }}${{ steps.lab.outputs.suffix }}
+        # A job that is run again replaces its earlier results.
+        overwrite: true
         path: ${{ steps.lab.outputs.report }}

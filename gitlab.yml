@@ -2,10 +2,17 @@
 #
 #   AETHEL_LAB_REPOSITORY   where git finds this repository
 #   AETHEL_LAB_COMMIT       which commit of it
+#   AETHEL_LAB_MODE         gate, sweep, or merge to combine the shards of a sweep; default gate
 #   AETHEL_LAB_TARGET       the file that describes the project
-#   AETHEL_LAB_SCENARIO   a scenario of the target's gate, or a file; without it, the whole gate runs
-#   AETHEL_LAB_SEED         decides which nodes are hit; default random
+#   AETHEL_LAB_SCENARIO     a scenario of the target's gate, or a file; without it, the whole gate runs
+#   AETHEL_LAB_SEED         decides which nodes are hit; default random, and for a sweep the number of the pipeline
 #   AETHEL_LAB_ALLOW_SKIP   scenarios of the gate that may be unsupported on this runner, separated by blanks
+#   AETHEL_LAB_BASELINE     for a sweep, the file with the accepted findings
+#   AETHEL_LAB_DURATION     for a sweep, a time such as 10m, after which the job passes if it has found nothing new
+#   AETHEL_LAB_ONLY         for a sweep, the kinds of fault point, separated by blanks; default all
+#   AETHEL_LAB_SHARDS       for merge, the directory with the shards' artifacts; default chaos-results
+#
+# With `parallel: 3`, each job runs one shard. AETHEL_LAB_SHARD, such as 2/3, selects a shard by hand.
 #
 # The service docker:dind needs a privileged runner. If your runner mounts its own engine's socket instead, set
 # `services: []` and the variable `DOCKER_HOST: unix:///var/run/docker.sock` in your job.
@@ -29,6 +36,10 @@
     - '"$lab/scripts/bootstrap/docker-engine.sh"'
   script:
     - |
+      export AETHEL_LAB_BUILD_NUMBER=$CI_PIPELINE_IID
+      if [ "${CI_NODE_TOTAL:-1}" -gt 1 ]; then
+        export AETHEL_LAB_SHARD=${AETHEL_LAB_SHARD:-$CI_NODE_INDEX/$CI_NODE_TOTAL}
+      fi
       code=0
       "$lab/.ci/check-target" || code=$?
       # GitLab does not follow the link `latest`.

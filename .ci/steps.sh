@@ -55,6 +55,8 @@ step templates full docker 'action.yml and gitlab.yml work with Node 20 and npm 
   'npm run test:system -- test/ci/steps'
 step projects full docker 'the lab checks projects that it does not know' \
   'npm run test:system -- chaos/test/targets gate/test/compose-target'
+step protocols full docker "real drivers work through the proxy's parsers, and get truthful errors" \
+  'npm run test:system -- chaos/test/protocols'
 step lab-defects full docker 'the lab notices defects between itself and a target' \
   'npm run test:system -- gate/test/defects'
 step target-etcd full docker 'the lab shows what is known of etcd, and that gate is one pack' \
@@ -101,7 +103,7 @@ step weakened-nodes nightly docker 'each adversary harms a node that lacks its d
   'npm run test:system -- gate/test/adversaries -t weakened'
 step faults nightly docker 'every fault takes effect and heals' \
   'npm run test:system -- gate/test/faults'
-step sweep nightly docker 'a sweep finds the bugs of the shop' \
+step sweep nightly 'docker browser' 'a sweep finds the bugs of the shop' \
   'npm run test:system -- test/sweep'
 for target in galera nats patroni postgres redis zookeeper; do
   step "target-$target" nightly docker "the lab shows what is known of $target" \

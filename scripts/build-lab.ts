@@ -20,13 +20,18 @@ import {
 } from './packing.ts';
 
 /** Glob patterns for the documents that the package includes. */
-const DOCUMENT_PATTERNS = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
+const DOCUMENT_PATTERNS = [
+  'chaos/README.md',
+  'docs/reference/{targets,scenarios,faults,sweep,protocols,lab-*}.md',
+];
 /** Maps the name of each file that the lab reads at run time to its source in the repository. */
 const RUNTIME_FILES = {
   'probe.pl': 'chaos/backends/docker/probe.pl',
   'proxy-program.ts': 'chaos/backends/proxy/proxy-program.ts',
   'proxy.ts': 'chaos/backends/proxy/proxy.ts',
   'pipe.ts': 'chaos/backends/proxy/pipe.ts',
+  'message-splitter.ts': 'chaos/backends/proxy/message-splitter.ts',
+  protocols: 'chaos/backends/proxy/protocols',
   'tunnel-server.cjs': 'chaos/backends/proxy/tunnel-server.cjs',
   'doctor-project.yml': 'chaos/cli/doctor-project.yml',
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',

@@ -40,6 +40,7 @@ jobs:
           - lint-ci
           - templates
           - projects
+          - protocols
           - lab-defects
           - target-etcd
           - package

@@ -3,7 +3,7 @@
  * between services. It shows how much time the proxy adds to a round trip, and how much memory the proxy needs.
  *
  * The suite connects to an echo server in three ways: directly, through the lab's proxy and through HAProxy. It uses
- * the three connections in rotation.
+ * the three connections in rotation. It then sends SQL inserts, which the lab's proxy parses and reports as writes.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -25,6 +25,15 @@ const LAB_PROXY_PROGRAM = fileURLToPath(
 /** A script for `node -e` that sends all received bytes back. Its argument is the port to listen on. */
 const ECHO_SERVER_SCRIPT =
   "net.createServer({ noDelay: true }, (one) => one.on('error', () => {}).pipe(one)).listen(+process.argv[1])";
+
+/** The messages of PostgreSQL's protocol for a login, for an insert, and for the response to that insert. */
+const POSTGRESQL_STARTUP = Buffer.from('\0\0\0\x09\0\x03\0\0\0');
+const POSTGRESQL_INSERT = Buffer.from("Q\0\0\0\x3ainsert into orders (ref, item) values ('a-17', 'tea')\0");
+const POSTGRESQL_RESPONSE = 'C\0\0\0\x0fINSERT 0 1\0Z\0\0\0\x05I';
+/** A script for `node -e` that sends that response for each request. Its argument is the port to listen on. */
+const SQL_SERVER_SCRIPT = `net.createServer({ noDelay: true }, (socket) =>
+  socket.on('error', () => {}).on('data', () => socket.write(${JSON.stringify(POSTGRESQL_RESPONSE)})),
+).listen(+process.argv[1])`;
 
 const ROUND_TRIP_COUNT = 10_000;
 const ROUND_TRIP_BYTES = 100;
@@ -48,31 +57,43 @@ export const proxySuite: Suite<object> = {
 
 async function run(_options: object, context: SuiteContext): Promise<readonly ResultRow[]> {
   // The defaults of 0 in this function only satisfy the type checker.
-  const [echoPort = 0, labProxyPort = 0, haproxyPort = 0] = await reserveFreePorts(3);
+  const [echoPort = 0, labProxyPort = 0, haproxyPort = 0, sqlPort = 0, sqlProxyPort = 0] =
+    await reserveFreePorts(5);
   const haproxyConfig = `listen echo\n bind 127.0.0.1:${haproxyPort}\n server echo 127.0.0.1:${echoPort}\n`;
   const haproxyConfigFile = path.join(context.sandbox.createDirectory('haproxy'), 'haproxy.cfg');
   writeFileSync(haproxyConfigFile, haproxyConfig);
 
   const labProxy = spawn(process.execPath, [...PROXY_NODE_FLAGS, LAB_PROXY_PROGRAM]);
   const echoServer = spawn(process.execPath, ['-e', ECHO_SERVER_SCRIPT, String(echoPort)]);
+  const sqlServer = spawn(process.execPath, ['-e', SQL_SERVER_SCRIPT, String(sqlPort)]);
   const haproxy = spawn('haproxy', ['-f', haproxyConfigFile]);
-  const children: readonly ChildProcess[] = [labProxy, echoServer, haproxy];
+  const children: readonly ChildProcess[] = [labProxy, echoServer, sqlServer, haproxy];
   // A failed start is ignored here. It is reported later, when the connection to that process fails.
   for (const child of children) child.on('error', () => undefined);
 
   try {
     // The lab's proxy is configured through its standard input. It listens on `listen`, and forwards to `port`. The
-    // empty `sources` and `condition` mean that no fault applies. The two ids are not needed with a single route.
+    // empty `sources` and `condition` mean that no fault applies. There is only one fault, so it needs no id.
     const route = { id: '', port: echoPort, listen: labProxyPort, sources: [], condition: {} };
+    const sqlRoute = { ...route, id: 'sql', port: sqlPort, listen: sqlProxyPort, onWrites: () => undefined };
     const faultId = '';
-    await new RemoteProxy(labProxy.stdin, labProxy.stdout).setRoutes(faultId, [route]);
+    await new RemoteProxy(labProxy.stdin, labProxy.stdout).setRoutes(faultId, [route, sqlRoute]);
 
     const ports = [echoPort, labProxyPort, haproxyPort];
     const [directMs = 0, labProxyMs = 0, haproxyMs = 0] = await measureConnections(ports, context);
 
     const labProxyCost = { roundTripMs: labProxyMs, peakMemoryMb: readPeakMemoryMb(labProxy) };
     const haproxyCost = { roundTripMs: haproxyMs, peakMemoryMb: readPeakMemoryMb(haproxy) };
-    return createRows(directMs, labProxyCost, haproxyCost);
+    const [directInsertMs = 0, proxiedInsertMs = 0] = await measureInserts([sqlPort, sqlProxyPort], context);
+    return [
+      ...createRows(directMs, labProxyCost, haproxyCost),
+      {
+        name: 'added to a parsed INSERT',
+        unit: 'ms',
+        value: proxiedInsertMs - directInsertMs,
+        threshold: { atMost: 0.5 },
+      },
+    ];
   } finally {
     for (const child of children) child.kill('SIGKILL');
   }
@@ -96,13 +117,35 @@ async function measureConnections(
   reportProgress(`measuring ${ROUND_TRIP_COUNT} round trips on each connection`);
   for (let roundTrip = 0; roundTrip < ROUND_TRIP_COUNT; roundTrip += 1) {
     for (const { socket, timesMs } of connections)
-      timesMs.push(await measureRoundTripMs(socket, ROUND_TRIP_BYTES, signal));
+      timesMs.push(
+        await measureRoundTripMs(socket, Buffer.alloc(ROUND_TRIP_BYTES), ROUND_TRIP_BYTES, signal),
+      );
   }
 
   for (let sentMb = 0; sentMb < BULK_MB; sentMb += 1) {
-    for (const { socket } of connections) await measureRoundTripMs(socket, BYTES_PER_MB, signal);
+    for (const { socket } of connections)
+      await measureRoundTripMs(socket, Buffer.alloc(BYTES_PER_MB), BYTES_PER_MB, signal);
   }
 
+  return connections.map(({ timesMs }) => computeMedian(timesMs));
+}
+
+/** Returns the median time of an insert for each port, in milliseconds. */
+async function measureInserts(
+  ports: readonly number[],
+  { signal }: SuiteContext,
+): Promise<readonly number[]> {
+  const connections: { readonly socket: net.Socket; readonly timesMs: number[] }[] = [];
+  for (const port of ports) {
+    const socket = await connectWithRetries(port, signal);
+    await measureRoundTripMs(socket, POSTGRESQL_STARTUP, POSTGRESQL_RESPONSE.length, signal);
+    connections.push({ socket, timesMs: [] });
+  }
+
+  for (let roundTrip = 0; roundTrip < ROUND_TRIP_COUNT; roundTrip += 1) {
+    for (const { socket, timesMs } of connections)
+      timesMs.push(await measureRoundTripMs(socket, POSTGRESQL_INSERT, POSTGRESQL_RESPONSE.length, signal));
+  }
   return connections.map(({ timesMs }) => computeMedian(timesMs));
 }
 
@@ -156,16 +199,17 @@ async function connectWithRetries(port: number, signal: AbortSignal): Promise<ne
   return connectedSocket;
 }
 
-/** Sends bytes to the echo server, and returns the time until all of them have come back. */
+/** Sends a request, and returns the time until its whole response has arrived. */
 async function measureRoundTripMs(
   socket: net.Socket,
-  byteCount: number,
+  request: Buffer,
+  responseLength: number,
   signal: AbortSignal,
 ): Promise<number> {
   const startedAt = performance.now();
-  socket.write(Buffer.alloc(byteCount));
+  socket.write(request);
 
-  let missingByteCount = byteCount;
+  let missingByteCount = responseLength;
   while (missingByteCount > 0) {
     await once(socket, 'readable', { signal });
     const chunk = socket.read() as Buffer | null;

@@ -31,6 +31,18 @@ export type {
   SweepResult,
   TargetFields,
 } from './types.ts';
+export type {
+  ClientFrame,
+  CommittedWrite,
+  ConnectionParser,
+  ErrorInjection,
+  Frame,
+  ParsedRequest,
+  RequestKind,
+  ServerError,
+  ServerFrame,
+  WireProtocol,
+} from '../core/wire-protocol.ts';
 export type { Adapter, AdapterNode, AdapterCall } from '../workloads/adapter/adapter-types.ts';
 export type {
   CallContext,

@@ -2,6 +2,7 @@
  * Defines `Link`, which `lab.link()` returns to a test. Its methods inject faults into the TCP traffic from one service
  * or node to another. Each method creates the same fault as a `link` step in a scenario file.
  */
+import type { ServerError } from '../core/wire-protocol.ts';
 import type { UncheckedStep } from './protocol.ts';
 import type { Duration } from './step-values.ts';
 
@@ -17,10 +18,12 @@ type LinkDirection = {
 };
 
 /**
- * Selects the requests that a fault affects. A request is the data that the client sends in one piece, and its response
- * is the data that the server sends next.
+ * Selects the requests that a fault affects. If the lab does not know the protocol, a request is the data that the
+ * client sends in one piece, and its response is the data that the server sends next.
  */
 export interface RequestMatcher {
+  /** The name of a request in a protocol that the lab knows, such as `INSERT INTO orders` or `BLMOVE`. */
+  readonly request?: string;
   /**
    * A condition for the first 8 KiB of the request, decoded as UTF-8. The text must contain this string (which is
    * case-sensitive), match this regular expression, or make this function return true.
@@ -188,6 +191,17 @@ export class Link<FaultHandle> {
    */
   status(statusCode: number, options: RequestFaultOptions = {}): Promise<FaultHandle> {
     return this.#injectRequestFault({ status: statusCode }, options);
+  }
+
+  /**
+   * Makes PostgreSQL, MySQL, MariaDB or Redis return an error instead of executing a request. The server's transaction
+   * is then in the state that the real error would leave.
+   *
+   * @example
+   * await lab.link('api', 'db').error('deadlock', { request: 'UPDATE stock' });
+   */
+  error(error: ServerError, matcher: RequestMatcher = {}): Promise<FaultHandle> {
+    return this.#injectRequestFault({ error }, matcher);
   }
 
   /** Injects a fault that has the given effect on the requests that the options select. */

@@ -25,7 +25,13 @@ type BankClaim = 'conservation' | 'linearizable-bank';
  * The claims about the items that a workload submits, and about the calls that clients make. `needed` claims that the
  * calls really depend on each service that gets a fault.
  */
-type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed' | 'assertions';
+type ItemClaim =
+  | 'no-lost-items'
+  | 'no-duplicates'
+  | 'no-repeated-writes'
+  | 'graceful-stop'
+  | 'needed'
+  | 'assertions';
 /** The claims that take a time limit. */
 type TimeClaim = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
 
@@ -130,6 +136,8 @@ export interface TargetFields {
   readonly 'expected-error'?: string;
   /** The path of the JUnit XML file that `command` writes. */
   readonly junit?: string;
+  /** The paths of modules that each export a `WireProtocol`, with which the lab's proxy parses your traffic. */
+  readonly protocols?: readonly string[];
   /** A probe that succeeds only on the leader. */
   readonly leader?: Probe;
   /** Probes that prepare each started project once. Each probe is repeated until it succeeds on one node. */
@@ -166,6 +174,15 @@ export interface SweepOptions {
   readonly jobs?: number | undefined;
   /** The names of fault points that the sweep need not reach. Any other unreached point makes it inconclusive. */
   readonly acceptUnreached?: readonly string[] | undefined;
+  /**
+   * The path of a file that lists accepted findings and unreached points. Only other ones keep the sweep from passing.
+   */
+  readonly baseline?: string | undefined;
+  /**
+   * Whether the sweep may pass although `duration` was too short for all trials. The seed then decides which trials run
+   * first. The default is false.
+   */
+  readonly allowPartial?: boolean | undefined;
   /** How often the fault of a finding is repeated, to see whether it reproduces. The default is 5. */
   readonly repeats?: number | undefined;
   /** Whether the sweep stops at the first finding. */
@@ -182,6 +199,7 @@ export interface SweepResult {
    * project was injected and followed by all checks.
    */
   readonly verdict: LabResult['verdict'];
+  /** The findings that the baseline does not accept. */
   readonly findings: readonly {
     /** The name of the violated claim. */
     readonly checker: string;

@@ -129,6 +129,14 @@ const OPTIONS = {
     '--accept-unreached <points...>',
     'let the sweep pass although it could not reach the fault points with these names',
   ),
+  baseline: new Option(
+    '--baseline <file>',
+    'a file that lists accepted findings and unreached points; only new ones keep the sweep from passing',
+  ),
+  allowPartial: new Option(
+    '--allow-partial',
+    'with --duration: pass if the trials that fit into the time find nothing new; the seed selects those trials',
+  ),
   resume: new Option(
     '--resume <directory>',
     'continue the sweep whose results are in this directory, such as chaos-results/latest',
@@ -208,6 +216,7 @@ interface OptionValues {
   readonly expectedError?: string;
   readonly junit?: string;
   readonly resume?: string;
+  readonly baseline?: string;
 
   // These options are flags.
   /** False if the user passes `--no-start`. */
@@ -218,6 +227,7 @@ interface OptionValues {
   readonly quick?: true;
   readonly verbose?: true;
   readonly failFast?: true;
+  readonly allowPartial?: true;
   readonly wholeGate?: true;
   readonly force?: true;
 }
@@ -289,8 +299,10 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       'junit',
       'only',
       'acceptUnreached',
+      'baseline',
       'jobs',
       'duration',
+      'allowPartial',
       'shard',
       'resume',
       'failFast',
@@ -303,6 +315,11 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       'json',
     ],
     createCommand: createSweepCommand,
+  },
+  'merge <directories...>': {
+    description: "combine the results of a sweep's shards into one report and one verdict",
+    options: ['results'],
+    createCommand: (values, directories) => ({ command: 'merge', directories, results: values.results }),
   },
   'replay <run>': {
     description: 'repeat a run: same scenario, backend, nodes and seed',
@@ -556,6 +573,8 @@ function createSweepCommand(values: OptionValues, composeFiles: readonly string[
     only: values.only,
     jobs: values.jobs,
     acceptUnreached: values.acceptUnreached,
+    baseline: values.baseline,
+    allowPartial: values.allowPartial,
     duration: values.duration,
     shard: values.shard,
     resume: values.resume,

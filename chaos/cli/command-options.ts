@@ -18,6 +18,7 @@ export type Command =
   | GateCommand
   | ExploreCommand
   | SweepCommand
+  | MergeCommand
   | ReplayCommand
   | ShrinkCommand
   | ExportCommand
@@ -91,6 +92,15 @@ export interface SweepCommand
   readonly variables: Readonly<Record<string, string>>;
   /** The directory for the generated target and tests. */
   readonly outputDirectory: string;
+}
+
+/** Combines the results of a sweep's shards. */
+export interface MergeCommand {
+  readonly command: 'merge';
+  /** The directories of the shards, or directories that contain them. */
+  readonly directories: readonly string[];
+  /** The directory for the merged reports. */
+  readonly results: string;
 }
 
 /** Repeats a stored run with the same scenario and seed. */

@@ -16,6 +16,7 @@ import type {
   ReplayCommand,
   RunCommand,
   ShrinkCommand,
+  MergeCommand,
   SweepCommand,
 } from './command-options.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
@@ -30,7 +31,7 @@ import { createGateRunOptions, planGateRuns } from '../core/run/gate.ts';
 import type { GateOptions } from '../core/run/gate.ts';
 import { readReplayOptions } from '../core/run/replay.ts';
 import type { GateEntry, Target } from '../core/target.ts';
-import { findRun, createRunId, readResults } from '../core/run/run-directory.ts';
+import { findRun, makeRunDirectory, createRunId, readResults } from '../core/run/run-directory.ts';
 import { createRunSchedule } from '../core/run/run.ts';
 import type { ProgressOptions } from '../report/progress.ts';
 import { shouldStopAfterPreliminaryGate, runAndReport, runGateAndReport } from '../report/reporting.ts';
@@ -47,6 +48,8 @@ import { readTargetDescription } from '../compose/target.ts';
 import { scaffold, updateWorkload } from '../compose/scaffold.ts';
 import { runSweep } from '../sweep/command.ts';
 import { SWEEP_STABLE_TIMES } from '../sweep/limits.ts';
+import { mergeSummaries, readShardSummaries } from '../sweep/merge.ts';
+import { writeSweepReports } from '../sweep/report-files.ts';
 import { isTargetModule } from '../core/target-module.ts';
 import { readText } from '../core/util/files.ts';
 
@@ -81,6 +84,8 @@ export async function performCommand(command: Command, signal: AbortSignal): Pro
       return performExplore(command, signal);
     case 'sweep':
       return performSweep(command, signal);
+    case 'merge':
+      return performMerge(command);
     case 'replay':
       return performReplay(command, signal);
     case 'shrink':
@@ -331,9 +336,26 @@ async function performSweep(command: SweepCommand, signal: AbortSignal): Promise
   return EXIT_CODES[sweepResult.verdict];
 }
 
+function performMerge({ directories, results }: MergeCommand): number {
+  const summary = mergeSummaries(readShardSummaries(directories));
+  const directory = makeRunDirectory(path.resolve(results), `merge-${createRunId()}`);
+
+  print([...writeSweepReports(summary, directory), `verdict: ${summary.verdict.toUpperCase()}`].join('\n'));
+  return EXIT_CODES[summary.verdict];
+}
+
 /** Lists the arguments that select the same target and the same trials again. */
 function listResumeArguments(command: SweepCommand, targetFile: string): readonly string[] {
-  const { only = [], shard, nodes, jobs, acceptUnreached = [], variables, outputDirectory } = command;
+  const {
+    only = [],
+    shard,
+    nodes,
+    jobs,
+    acceptUnreached = [],
+    baseline,
+    variables,
+    outputDirectory,
+  } = command;
   const valuesByOption = {
     '--target': [targetFile],
     '--out': [outputDirectory],
@@ -342,6 +364,7 @@ function listResumeArguments(command: SweepCommand, targetFile: string): readonl
     '--nodes': nodes === null ? [] : [String(nodes)],
     '--jobs': jobs === undefined ? [] : [String(jobs)],
     '--accept-unreached': acceptUnreached,
+    '--baseline': baseline === undefined ? [] : [baseline],
     // A variable may be a secret, so the user has to fill in its value.
     '--var': Object.keys(variables).map((name) => `${name}=VALUE`),
   };

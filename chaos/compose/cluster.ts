@@ -14,6 +14,7 @@ import { findLocalBaseImage } from '../backends/docker/image.ts';
 import type { NetworkHooks } from '../backends/docker/network/network.ts';
 import { createIdleProxyRequirement } from '../backends/docker/network/proxy-plans.ts';
 import type { StableEndpoint } from '../backends/docker/network/proxy-plans.ts';
+import { loadProtocols } from '../backends/proxy/protocols/index.ts';
 import { TcpProxy } from '../backends/proxy/proxy.ts';
 import { findFaultsNeeding } from '../core/fault-kind.ts';
 import { isTcp } from '../core/util/port.ts';
@@ -27,6 +28,7 @@ import { moveVolumesToDisks, addDataVolumes } from './disks.ts';
 import { getLogTail } from '../core/cluster.ts';
 import type { Capability, CloseReport, Death, PendingStart, Preparation } from '../core/cluster.ts';
 import { FaultError } from '../core/fault.ts';
+import type { ObservedWrites } from '../core/link.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { waitForAll } from '../core/util/promises.ts';
 import { NotSteadyError } from '../core/run-context.ts';
@@ -102,6 +104,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   setupResult: { readonly value: unknown } | undefined;
   /** One proxy on this machine for each TCP port of each node. Its address stays the same when the node restarts. */
   readonly stableEndpoints: StableEndpoint[] = [];
+  /**
+   * Each listener receives the writes that other nodes send to a node with a proxy, once that node has committed them.
+   */
+  readonly writeListeners = new Set<(nodeName: string, observation: ObservedWrites) => void>();
   readonly #options: TargetClusterOptions;
   /**
    * The capabilities that a node's image lacks, by node name. A capability is a feature that a fault needs, such as an
@@ -416,7 +422,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /** Starts a proxy on this machine that forwards to one port of the node. */
   async #openStableEndpoint(node: TargetNode, role: string): Promise<void> {
-    const proxy = new TcpProxy(() => node.endpoint(role));
+    const protocols = await loadProtocols(this.target.protocolSources);
+    const proxy = new TcpProxy(() => node.endpoint(role), { protocols });
     const isOneOfSeveralServers = this.servers.length > 1 && this.servers.includes(node);
     this.stableEndpoints.push({ node: node.name, role, proxy, isOneOfSeveralServers });
 
@@ -466,8 +473,14 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const proxiedServices = this.#listProxiedServices();
     if (proxiedServices.length > 0) {
       // These firewall rules route connections through a proxy, which only forwards them until a fault begins.
-      const proxyRules = createIdleProxyRequirement(({ serviceName }) =>
-        proxiedServices.includes(serviceName),
+      const proxyRules = createIdleProxyRequirement(
+        ({ serviceName }) => proxiedServices.includes(serviceName),
+        {
+          protocolSources: this.target.protocolSources,
+          onWrites: (nodeName, observation) => {
+            for (const listener of this.writeListeners) listener(nodeName, observation);
+          },
+        },
       );
       // No node runs yet, so the rules only take effect as the nodes start.
       const mayAffectNoNode = true;

@@ -15,6 +15,8 @@
  */
 import path from 'node:path';
 import { z } from 'zod';
+import { loadProtocols } from '../backends/proxy/protocols/index.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
 import { MAX_NODES } from '../core/fault-spec.ts';
 import { isTcp, getPortNumber } from '../core/util/port.ts';
 import { createProbeAdapter, AdapterProbes } from './adapter.ts';
@@ -139,6 +141,11 @@ const TargetFields = z.strictObject({
     "a pattern for the command's failures that may happen during a fault",
   ),
   junit: FilePath.optional().describe('the path of the JUnit XML file that the command writes'),
+  protocols: z
+    .array(FilePath)
+    .max(10)
+    .default([])
+    .describe("the paths of modules that each export one of your own wire protocols, for the lab's proxy"),
   claims: Claims,
   gate: z.array(GateEntryFields).max(100).default([]),
 });
@@ -152,7 +159,9 @@ type TargetFields = z.infer<typeof TargetFields>;
 export const TargetFile = createTargetFileSchema(null);
 
 /** A target file after it has been read. The lab adds further fields as it learns more about the project. */
-export interface TargetDescription extends Omit<TargetFields, 'adapter' | 'module'> {
+export interface TargetDescription extends Omit<TargetFields, 'adapter' | 'module' | 'protocols'> {
+  /** The source code of the modules in `protocols`. */
+  readonly protocolSources: readonly string[];
   /** The workloads, checks and faults that the user has defined in `module`, in `command` or in a test. */
   readonly extensions: readonly UserFunctions[];
   /** The probes in the file's `adapter` section. Undefined if the file has no such section. */
@@ -194,7 +203,13 @@ export async function readTargetDescription(
   source = readText(file),
   testExtensions: readonly UserFunctions[] = [],
 ): Promise<TargetDescription> {
-  const { adapter: adapterProbes, module: moduleFile, gate, ...fields } = parseText(source, TargetFile, file);
+  const {
+    adapter: adapterProbes,
+    module: moduleFile,
+    protocols,
+    gate,
+    ...fields
+  } = parseText(source, TargetFile, file);
 
   // Relative paths in a target file are relative to the directory of that file.
   const locate = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(file), name);
@@ -232,6 +247,7 @@ export async function readTargetDescription(
   return {
     ...fields,
     extensions,
+    protocolSources: await Promise.all(protocols.map(toAbsolutePath).map(readProtocolSource)),
     file: path.resolve(file),
     compose: fields.compose.map(toAbsolutePath),
     'env-files': fields['env-files'].map(toAbsolutePath),
@@ -240,6 +256,18 @@ export async function readTargetDescription(
     operations: adapterProbes,
     gate: gate.map((entry) => ({ ...entry, scenario: locate(entry.scenario) })),
   };
+}
+
+/** Reads the module of a user's protocol, and checks that a proxy will be able to load it. */
+async function readProtocolSource(file: string): Promise<string> {
+  const source = readText(file);
+  await loadProtocols([source]).catch((error: unknown) => {
+    throw new BadFileError(
+      `${file}: this is not a protocol, because ${getErrorMessage(error)}. A protocol is one JavaScript file, in the ` +
+        'format of an ES module, that imports only the built-in modules of Node.js',
+    );
+  });
+  return source;
 }
 
 /** Returns the target with this many replicas of each service that clients use. Null keeps the file's numbers. */

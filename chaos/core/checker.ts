@@ -31,9 +31,10 @@ export interface Checker {
  * - `safety`: the system has lost data or given a wrong response. One failure proves a bug.
  * - `calls`: calls of clients hung or failed. This is as important as `safety`, but a busy machine can cause it too.
  * - `crash`: a process has ended. One failure proves a bug, but the crash may hide a more serious failure of safety.
+ * - `inference`: the traffic indicates wrong data. Chance can imitate that, so the failure must be reproduced.
  * - `timing`: something took too long. A busy machine can cause that, so the failure must be reproduced.
  */
-export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'timing';
+export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'inference' | 'timing';
 
 /** An object that receives the operations of a history. */
 type HistoryReader = Pick<CheckerState, 'add'>;

@@ -5,6 +5,7 @@
  *
  * The proxy may run as a separate program, so most of these types are sent as JSON.
  */
+import type { CommittedWrite, RequestKind, ServerError } from './wire-protocol.ts';
 
 /** The name of a link's source if the connections come from the code of a test or of a user's module. */
 export const TEST_PROCESS = 'test';
@@ -60,12 +61,24 @@ export interface LinkCondition extends Toxic {
    * @returns The action to take, or null to forward the request unchanged.
    */
   readonly decideAction?: (request: ProxiedRequest) => Promise<ProxyAction | null>;
-  /** Called when the server sends data for the first time after this request. */
-  readonly onResponse?: (request: RequestPosition) => void;
+  /** Called when the response to a request begins, and again when it ends, unless both happen at once. */
+  readonly onResponse?: (response: ResponseProgress) => void;
+}
+
+export interface ResponseProgress extends RequestPosition {
+  /** Whether the response has ended. A stream of events may never end. */
+  readonly isComplete: boolean;
+}
+
+/** The writes that a server has confirmed with one response. */
+export interface ObservedWrites {
+  readonly writes: readonly CommittedWrite[];
+  /** Whether a fault has kept that response from the client, or has delayed it. */
+  readonly isResponseLost: boolean;
 }
 
 /** Identifies a request among those that one proxy has forwarded. */
-export interface RequestPosition {
+interface RequestPosition {
   /** A number that differs for each connection to the same node. */
   readonly connection: number;
   /** The number of earlier requests on the same connection. */
@@ -73,21 +86,34 @@ export interface RequestPosition {
 }
 
 /**
- * The data that a client has sent in one piece. The proxy knows no protocols, so a long message may appear as several
- * requests.
+ * A request of a client. If the proxy does not know the protocol, this is the data that the client has sent in one
+ * piece, so a long message may appear as several requests.
  */
 export interface ProxiedRequest extends RequestPosition {
-  /** The first 8 KiB of the request, decoded as UTF-8. */
+  /** The first 8 KiB of the request, decoded as UTF-8, after any prepared statement or decoded HTTP/2 headers. */
   readonly text: string;
   /** The size of the request. */
   readonly bytes: number;
+  /** What the request's protocol says about it. It is absent if the proxy does not know the protocol. */
+  readonly message?: MessageDescription;
+}
+
+/** The data of a `ParsedRequest` (see ./wire-protocol.ts), without its functions. */
+export interface MessageDescription {
+  readonly name: string;
+  readonly kind: RequestKind;
+  readonly example?: string | undefined;
+  /** The errors that the proxy can return to the request. */
+  readonly errors: readonly ServerError[];
+  /** Whether the proxy can respond with an HTTP status. */
+  readonly isHttp: boolean;
 }
 
 /**
  * What the proxy does to a single message. If `at` is `toTarget`, the message is the request itself. If `at` is
- * `toDialler`, the message is the next data that comes back.
+ * `toDialler`, the message is its response.
  *
- * Every action except `delay` closes the connection, because a stream with a gap would be unreadable.
+ * Every action except `delay` and `fail` closes the connection, because a stream with a gap would be unreadable.
  */
 export type ProxyAction = { readonly at: DataDirection } &
   /** `lose` drops the whole message, `halve` delivers only its first half, and `close` delivers all of it. */
@@ -96,6 +122,8 @@ export type ProxyAction = { readonly at: DataDirection } &
     | { readonly do: 'delay'; readonly ms: number }
     /** The client receives an HTTP response with this status instead. */
     | { readonly do: 'replace'; readonly status: number }
+    /** The server does not execute the request, and the client receives this error. */
+    | { readonly do: 'fail'; readonly error: ServerError }
   );
 
 /** Identifies a link. */

@@ -21,6 +21,8 @@ const POLICIES_BY_CATEGORY: Readonly<Record<CheckerCategory, FailurePolicy>> = {
   calls: { rank: MOST_SERIOUS_RANK, mayBeNoise: true },
   // A process has ended.
   crash: { rank: 1, mayBeNoise: false },
+  // The traffic indicates wrong data.
+  inference: { rank: 1, mayBeNoise: true },
   // Something took too long.
   timing: { rank: 2, mayBeNoise: true },
 };

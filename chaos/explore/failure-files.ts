@@ -19,8 +19,8 @@ import type { Failure } from '../core/search/reproducer.ts';
 export interface CommonScenarioFields {
   /** Overrides variables of the target (the system under test). */
   readonly variables?: Readonly<Record<string, string>>;
-  /** Overrides the time budgets of the target's claims. */
-  readonly claims?: Readonly<Record<string, string>>;
+  /** Adds claims, or overrides the time budgets of the target's claims. */
+  readonly claims?: Readonly<Record<string, string | boolean>>;
   /** Maps the name of each checker that is switched off to the reason. */
   readonly except?: Readonly<Record<string, string>>;
 }

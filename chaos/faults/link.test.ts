@@ -7,6 +7,7 @@ import net from 'node:net';
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { loadProtocols } from '../backends/proxy/protocols/index.ts';
 import { TcpProxy } from '../backends/proxy/proxy.ts';
 import { PROXY_NODE_FLAGS, RemoteProxy } from '../backends/proxy/remote-proxy.ts';
 import { parseSpec } from '../core/fault-kind.ts';
@@ -30,7 +31,7 @@ const cleanUps: (() => unknown)[] = [];
 afterEach(() => Promise.all(cleanUps.splice(0).map((cleanUp) => cleanUp())));
 
 async function inThisProcess(port: number): Promise<Front> {
-  const proxy = new TcpProxy(() => ({ host: HOST, port }));
+  const proxy = new TcpProxy(() => ({ host: HOST, port }), { protocols: await loadProtocols() });
   cleanUps.push(() => proxy.close());
   const set = async (condition: LinkCondition | null): Promise<void> => {
     for (const old of proxy.conditions) proxy.lift(old);

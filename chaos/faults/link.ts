@@ -17,11 +17,13 @@ import type { Verb } from '../core/scenario/verb.ts';
 import { LONG_FAULT_MS } from '../core/search/variants.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
+import { SERVER_ERRORS } from '../core/wire-protocol.ts';
+import type { ServerError } from '../core/wire-protocol.ts';
 import { requireCapability } from './parts/required-capability.ts';
 import { findSourceProblem, resolveSources, SourceNames } from './parts/link-sources.ts';
 import { addEvidenceChecks } from './parts/fault-extension.ts';
 
-/** If a fault has had no effect, its error lists the first words of the observed requests, up to this many. */
+/** If a fault has had no effect, its error lists the names or first words of the observed requests, up to this many. */
 const MAX_SAMPLED_WORDS = 8;
 /** How long a fault waits for a reconnection. A client whose pool has spare connections may never make one. */
 const RECONNECTION_LIMIT_MS = 5_000;
@@ -68,6 +70,13 @@ const MESSAGE_EFFECTS = {
     .max(599)
     .optional()
     .describe('The proxy responds to an unencrypted HTTP request with this status code.'),
+  error: z
+    .enum(SERVER_ERRORS)
+    .optional()
+    .describe(
+      'A database does not execute the request, and returns this error. Only requests to which a real server could ' +
+        'return the error are affected.',
+    ),
 };
 
 /** What the proxy does for each value of the option `lose`. */
@@ -80,6 +89,12 @@ const ACTIONS_BY_LOSS = {
 
 /** The options that select the requests to which a message effect applies. */
 const REQUEST_FILTERS = {
+  request: z
+    .string()
+    .min(1)
+    .max(2_000)
+    .optional()
+    .describe('Only requests with this name are affected, such as `INSERT INTO orders` or `BLMOVE`.'),
   match: z
     .string()
     .max(2_000)
@@ -185,7 +200,7 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   close: {
     rank: 4,
     point: 'message',
-    needs: 'response',
+    needs: 'complete-response',
     fields: { lose: 'connection' },
     description: 'the connection closes after the response',
     contrast: 'lose-response',
@@ -231,7 +246,20 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
     description: 'the response stalls',
     holdMs: 1_500,
     outlastsCalls: true,
+    keepsConnection: true,
   },
+  ...createErrorVariant('cancelled', 5, 'the server cancels the statement'),
+  ...createErrorVariant('deadlock', 6, 'the statement fails with a deadlock'),
+  ...createErrorVariant('serialization-failure', 6, 'the commit fails with a serialization failure'),
+  // These three states of a server last for a while, so a single retry does not help.
+  ...createErrorVariant('read-only', 10, 'up to three writes in a row find the server read-only', 3),
+  ...createErrorVariant('loading', 11, 'up to three requests in a row find the server still loading', 3),
+  ...createErrorVariant(
+    'too-many-connections',
+    11,
+    'up to three connections in a row are refused as too many',
+    3,
+  ),
   // A load balancer without a backend behaves like this. Clients often count such failures separately from refusals.
   refuse: {
     rank: 32,
@@ -309,6 +337,27 @@ export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): Fau
 
 export const link = createLinkFaultKind();
 
+/** Creates the entry of `SWEEP_VARIANTS` that makes the first matching requests fail with this error. */
+function createErrorVariant(
+  error: ServerError,
+  rank: number,
+  description: string,
+  first = 1,
+): Readonly<Record<string, SweepVariant>> {
+  const fields = first === 1 ? { error } : { error, first };
+  return {
+    [error]: {
+      rank,
+      point: 'message',
+      needs: error,
+      fields,
+      description,
+      contrast: 'lose',
+      keepsConnection: true,
+    },
+  };
+}
+
 /** Creates the network's link fault, and extends its evidence with a hint for the case that it has had no effect. */
 function createLinkFault(
   spec: LinkSpec,
@@ -339,7 +388,7 @@ function createLinkFault(
           ? 'the proxy saw no request. Check that the workload uses this link, and ' +
             'that `from` names the side that opens the connection'
           : "check the fault's filters against the traffic: the observed " +
-            `requests began with ${[...sampledWords].join(', ')}`;
+            `requests were like ${[...sampledWords].join(', ')}`;
       return addEvidenceChecks(evidence, [{ claim: `${description}; ${hint}`, holds: false }]);
     },
     // `lift` only removes the fault. `heal` also collects evidence that the fault is gone.
@@ -352,7 +401,7 @@ function createLinkFault(
  * Creates a function that returns the condition (the disturbance) that the proxy must apply to a given link, or null if
  * the fault does not affect that link. All affected links share one counter for the option `first`.
  *
- * @param sampledWords An output parameter, to which the first word of each request is added until it holds
+ * @param sampledWords An output parameter, to which the name or the first word of each request is added until it holds
  *   `MAX_SAMPLED_WORDS` words.
  */
 export function createLinkConditionSelector(
@@ -369,7 +418,8 @@ export function createLinkConditionSelector(
     condition = {
       fresh: spec.fresh,
       decideAction: async (request) => {
-        if (sampledWords.size < MAX_SAMPLED_WORDS) sampledWords.add(getFirstWord(request.text));
+        if (sampledWords.size < MAX_SAMPLED_WORDS)
+          sampledWords.add(request.message?.name ?? getFirstWord(request.text));
         return decideAction(request);
       },
     };
@@ -404,8 +454,9 @@ function createDataCondition(options: LinkOptions): LinkCondition {
 
 /** Returns what the proxy does to a selected request or its response, or null if the options have no message effect. */
 function findMessageAction(options: LinkOptions): ProxyAction | null {
-  const { lose, delay, status } = options;
+  const { lose, delay, status, error } = options;
   if (lose !== undefined) return ACTIONS_BY_LOSS[lose];
+  if (error !== undefined) return { at: 'toTarget', do: 'fail', error };
 
   const direction = toDirection(options.on ?? 'request');
   if (delay !== undefined) return { at: direction, do: 'delay', ms: delay };
@@ -427,7 +478,7 @@ function createRequestDecider(
   let remainingHits = maxHits === 'all' ? Infinity : maxHits;
   let shouldLoseReconnection = options.reconnection === true;
 
-  return async ({ text, bytes, index }) => {
+  return async ({ text, bytes, index, message }) => {
     // After the last hit, only the option `reconnection` can still affect a request.
     if (remainingHits === 0) {
       const isFirstOnConnection = index === 0;
@@ -438,6 +489,7 @@ function createRequestDecider(
     }
 
     if (options.bytes !== undefined && bytes !== options.bytes) return null;
+    if (!isMessageSelected(options, message)) return null;
     if (!patterns.every((pattern) => pattern.test(text))) return null;
 
     if (predicateId !== undefined) {
@@ -452,16 +504,21 @@ function createRequestDecider(
   };
 }
 
-/** Returns the regular expressions that the text of a request must all match. */
-function createRequestPatterns({ match, http, status }: LinkOptions): readonly RegExp[] {
-  // With `status`, the default is to match any HTTP request and nothing else. Otherwise the proxy could write an HTTP
-  // response into a connection that uses TLS or another protocol.
-  const defaultHttpFilter = status === undefined ? undefined : '* /*';
-  const httpFilter = http ?? defaultHttpFilter;
+/** Applies the options that need a known protocol. An error must never be written into another protocol. */
+function isMessageSelected(
+  { request, status, error }: LinkOptions,
+  message: ProxiedRequest['message'],
+): boolean {
+  if (request !== undefined && message?.name !== request) return false;
+  if (status !== undefined) return message?.isHttp === true;
+  return error === undefined || message?.errors.includes(error) === true;
+}
 
+/** Returns the regular expressions that the text of a request must all match. */
+function createRequestPatterns({ match, http }: LinkOptions): readonly RegExp[] {
   const sources: string[] = [];
   if (match !== undefined) sources.push(match);
-  if (httpFilter !== undefined) sources.push(toRequestLinePattern(httpFilter));
+  if (http !== undefined) sources.push(toRequestLinePattern(http));
   return sources.map((source) => new RegExp(source, 's'));
 }
 
@@ -472,7 +529,7 @@ function createRequestPatterns({ match, http, status }: LinkOptions): readonly R
 function toRequestLinePattern(httpFilter: string): string {
   const escaped = httpFilter.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&');
   const methodAndPath = escaped.replaceAll('*', '\\S*');
-  return `^${methodAndPath}(\\?\\S*)? HTTP/1\\.[01]\\r\\n`;
+  return `^${methodAndPath}(\\?\\S*)? HTTP/(1\\.[01]|2)\\r\\n`;
 }
 
 /**
@@ -495,7 +552,7 @@ function findOptionsProblem(options: Readonly<Record<string, unknown>>): string 
   const forbiddenOptions: string[] = [];
   if (effect in DATA_EFFECTS) forbiddenOptions.push(...Object.keys(REQUEST_FILTERS));
   if (effect !== 'latency') forbiddenOptions.push('jitter');
-  if (effect === 'reset' || effect === 'lose') forbiddenOptions.push('on');
+  if (['reset', 'lose', 'error'].includes(effect)) forbiddenOptions.push('on');
 
   const conflictingOption = forbiddenOptions.find((name) => options[name] !== undefined);
   return conflictingOption === undefined

@@ -33,6 +33,7 @@ const EXIT_POLL_INTERVAL_MS = 250;
 /** The options that have the same schema in a scenario file and in a stored schedule. */
 const OPTIONS = {
   ports: portsSchema,
+  request: LINK_FIELDS.request,
   match: LINK_FIELDS.match,
   http: LINK_FIELDS.http,
   bytes: LINK_FIELDS.bytes,
@@ -245,7 +246,8 @@ function findOptionsProblem(options: Readonly<Record<string, unknown>>): string 
 
   const isMessageFault =
     countSet('to') === 1 && countSet('lose', 'status') === 1 && countSet('call', 'file', 'late', 'by') === 0;
-  const hasNoMessageOption = countSet('to', 'ports', 'match', 'http', 'bytes', 'lose', 'status') === 0;
+  const hasNoMessageOption =
+    countSet('to', 'ports', 'request', 'match', 'http', 'bytes', 'lose', 'status') === 0;
   const isWriteFault = hasNoMessageOption && countSet('call', 'file') === 2 && countSet('late', 'by') === 0;
   const isLateness = hasNoMessageOption && countSet('late') === 1 && countSet('call', 'file') === 0;
 

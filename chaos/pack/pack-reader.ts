@@ -16,8 +16,9 @@ import { getErrorMessage } from '../core/util/error-message.ts';
 import { toSafeLine } from '../report/text.ts';
 import { computeKeyFingerprint } from './key.ts';
 import { MAX_PACKED_FILES, Manifest, MANIFEST_FILES, MAX_PACK_BYTES } from './manifest.ts';
-import { TAR_BLOCK_BYTES, createPackTarball } from './pack-writer.ts';
-import type { TarEntry } from './pack-writer.ts';
+import { TAR_BLOCK_BYTES } from '../backends/tar-archive.ts';
+import type { TarEntry } from '../backends/tar-archive.ts';
+import { createPackTarball } from './pack-writer.ts';
 
 /** The last sentence of the error messages for an archive that differs from what its author has signed. */
 const ALTERED_PACK_ADVICE = 'The pack may be damaged or altered; request a new copy from its author';

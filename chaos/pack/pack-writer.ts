@@ -7,7 +7,8 @@ import type { KeyObject } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { Header } from 'tar';
+import { createTarArchive } from '../backends/tar-archive.ts';
+import type { TarEntry } from '../backends/tar-archive.ts';
 import type { Verdict } from '../core/verdict.ts';
 import type { Environment } from '../core/run/results.ts';
 import type { SigningKey } from './key.ts';
@@ -18,12 +19,6 @@ import {
   MAX_PACK_BYTES,
   serializeManifest,
 } from './manifest.ts';
-
-/** The tar format stores headers and contents in blocks of this size. */
-export const TAR_BLOCK_BYTES = 512;
-
-/** A file in a tar archive. */
-export type TarEntry = readonly [name: string, content: Buffer];
 
 /** The facts about the packed run or gate that are copied into the pack's manifest. */
 interface PackMetadata {
@@ -88,26 +83,7 @@ export function createPackTarball(
     [MANIFEST_FILES.publicKey, Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }))],
     ...files,
   ];
-  // A tar archive ends with two blocks of zeros.
-  const endMarker = Buffer.alloc(2 * TAR_BLOCK_BYTES);
-  return Buffer.concat([...entries.flatMap(encodeTarEntry), endMarker]);
-}
-
-/** Returns the three parts of a file in a tar archive: its header, its content, and zeros that fill the last block. */
-function encodeTarEntry([name, content]: TarEntry): readonly Buffer[] {
-  const header = new Header({
-    path: name,
-    size: content.length,
-    type: 'File',
-    mode: 0o644,
-    mtime: new Date(0),
-  });
-  const headerBlock = Buffer.alloc(TAR_BLOCK_BYTES);
-  header.encode(headerBlock);
-
-  const paddedLength = Math.ceil(content.length / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
-  const padding = Buffer.alloc(paddedLength - content.length);
-  return [headerBlock, content, padding];
+  return createTarArchive(entries);
 }
 
 /**

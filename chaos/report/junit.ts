@@ -18,16 +18,19 @@ export interface JunitRun {
 /** Apart from `passed`, each outcome is the name of the XML element that reports it. */
 type TestOutcome = 'passed' | 'failure' | 'error' | 'skipped';
 
-interface TestCase {
+export interface TestCase {
   readonly name: string;
   readonly outcome: TestOutcome;
   readonly details: string;
 }
 
-interface TestSuite {
-  readonly xml: string;
+export interface TestSuite {
+  readonly name: string;
   readonly cases: readonly TestCase[];
   readonly durationSeconds: number;
+  /** When the suite began, as an ISO 8601 time. */
+  readonly startedAt?: string;
+  readonly properties?: readonly (readonly [name: string, value: string])[];
 }
 
 /** Inverts the verdict of a checker that is expected to fail, because such a checker passes by failing. */
@@ -50,11 +53,15 @@ export function renderGateJunit(gate: CompletedGate): string {
 
 /** Returns the complete XML document for the given runs. */
 export function renderJunit(runs: readonly JunitRun[]): string {
-  const suites = runs.map(createSuite);
+  return renderJunitSuites(runs.map(createSuite));
+}
+
+/** Returns the complete XML document for any test suites. */
+export function renderJunitSuites(suites: readonly TestSuite[]): string {
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `<testsuites name="aethel chaos"${renderTotalAttributes(suites)}>`,
-    ...suites.map((suite) => suite.xml),
+    ...suites.flatMap(renderSuite),
     '</testsuites>',
     '',
   ].join('\n');
@@ -100,21 +107,30 @@ function createSuite(run: JunitRun): TestSuite {
   const allCases = listTestCases(run);
   const cases = isRepeated ? allCases.map(markSkippedUnlessPassed) : allCases;
 
-  const durationSeconds = results.tookMs / 1000;
-  const timestamp = results.startedAt.slice(0, TIMESTAMP_LENGTH);
-  const totalAttributes = renderTotalAttributes([{ cases, durationSeconds }]);
-  const lines = [
-    `  <testsuite name="${escapeXml(name)}" timestamp="${escapeXml(timestamp)}"${totalAttributes}>`,
-    '    <properties>',
-    `      <property name="run" value="${escapeXml(results.runId)}"/>`,
-    `      <property name="seed" value="${results.seed}"/>`,
-    `      <property name="verdict" value="${results.verdict}"/>`,
-    ...results.measurements.map(renderMeasurementProperty),
-    '    </properties>',
+  const properties = [
+    ['run', results.runId],
+    ['seed', String(results.seed)],
+    ['verdict', results.verdict],
+    ...results.measurements.map(toMeasurementProperty),
+  ] as const;
+  return { name, cases, durationSeconds: results.tookMs / 1000, startedAt: results.startedAt, properties };
+}
+
+function renderSuite(suite: TestSuite): readonly string[] {
+  const { name, cases, startedAt, properties = [] } = suite;
+  const timestamp =
+    startedAt === undefined ? '' : ` timestamp="${escapeXml(startedAt.slice(0, TIMESTAMP_LENGTH))}"`;
+  const propertyLines = properties.map(
+    ([propertyName, value]) =>
+      `      <property name="${escapeXml(propertyName)}" value="${escapeXml(value)}"/>`,
+  );
+
+  return [
+    `  <testsuite name="${escapeXml(name)}"${timestamp}${renderTotalAttributes([suite])}>`,
+    ...(propertyLines.length === 0 ? [] : ['    <properties>', ...propertyLines, '    </properties>']),
     ...cases.map((testCase) => renderTestCase(testCase, name)),
     '  </testsuite>',
   ];
-  return { xml: lines.join('\n'), cases, durationSeconds };
 }
 
 function listTestCases({ results, proofs }: JunitRun): readonly TestCase[] {
@@ -185,10 +201,10 @@ function createLabProblemCases(results: RunResults): readonly TestCase[] {
   return cases;
 }
 
-function renderMeasurementProperty(measurement: RunResults['measurements'][number]): string {
+function toMeasurementProperty(measurement: RunResults['measurements'][number]): readonly [string, string] {
   const name = `${measurement.what}, round ${measurement.round}`;
   const duration = measurement.ms === null ? 'never' : `${Math.round(measurement.ms)} ms`;
-  return `      <property name="${escapeXml(name)}" value="${duration}"/>`;
+  return [name, duration];
 }
 
 function renderTestCase({ name, outcome, details }: TestCase, suiteName: string): string {
@@ -200,7 +216,7 @@ function renderTestCase({ name, outcome, details }: TestCase, suiteName: string)
 }
 
 /** Returns the XML attributes that count the cases of the given suites and add up their durations. */
-function renderTotalAttributes(suites: readonly Pick<TestSuite, 'cases' | 'durationSeconds'>[]): string {
+function renderTotalAttributes(suites: readonly TestSuite[]): string {
   const cases = suites.flatMap((suite) => suite.cases);
   const countCases = (outcome: TestOutcome): number =>
     cases.filter((testCase) => testCase.outcome === outcome).length;

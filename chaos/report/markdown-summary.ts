@@ -2,6 +2,7 @@
  * Formats the results of a gate (a set of scenarios that must all pass) as Markdown. GitHub Actions shows this text on
  * the summary page of a job, if the text is written to the file that `$GITHUB_STEP_SUMMARY` names.
  */
+import { appendFileSync } from 'node:fs';
 import { createGateTables, describeGateTotals, formatGateVerdict } from './gate-tables.ts';
 import type { TableCell, ReportTable } from './gate-tables.ts';
 import type { CompletedGate } from '../core/run/results.ts';
@@ -23,7 +24,13 @@ export function renderMarkdownSummary(gate: CompletedGate): string {
   return lines.join('\n');
 }
 
-function getVerdictEmoji(verdict: Verdict): string {
+/** Shows the text on the summary page of the job, if the lab runs in GitHub Actions. */
+export function appendToJobSummary(markdown: string): void {
+  const summaryFile = process.env['GITHUB_STEP_SUMMARY'] ?? '';
+  if (summaryFile !== '') appendFileSync(summaryFile, markdown);
+}
+
+export function getVerdictEmoji(verdict: Verdict): string {
   if (verdict === 'pass') return '✅';
   if (verdict === 'fail') return '❌';
   return '⚠️';
@@ -55,12 +62,12 @@ function renderRow(cells: readonly TableCell[]): string {
 }
 
 /** Escapes and truncates a text, so that it can neither end a table cell nor be interpreted as Markdown or HTML. */
-function escapeMarkdown(text: string): string {
+export function escapeMarkdown(text: string, maxLength = MAX_TEXT_LENGTH): string {
   const withoutControlCharacters = text.replaceAll(/\p{Cc}+/gu, ' ');
   const htmlEscaped = withoutControlCharacters.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
   const markdownEscaped = htmlEscaped.replaceAll(
     /[\\`*_[\]|~]/g,
     (character) => `&#${character.codePointAt(0)};`,
   );
-  return markdownEscaped.slice(0, MAX_TEXT_LENGTH);
+  return markdownEscaped.slice(0, maxLength);
 }

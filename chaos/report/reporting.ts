@@ -5,7 +5,7 @@
  * This folder turns results into reports. Read `html/run-report.ts` and `html/gate-report.ts` for report.html,
  * `junit.ts` for junit.xml, and `progress.ts`, `gate-outcome.ts` and `text.ts` for the output on the terminal.
  */
-import { appendFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { runGate } from '../core/run/gate.ts';
 import type { CompletedGate, Run } from '../core/run/results.ts';
@@ -18,7 +18,7 @@ import { renderRunReport } from './html/run-report.ts';
 import { renderGateJunit, renderJunit } from './junit.ts';
 import { GateProgressReporter } from './progress.ts';
 import type { ProgressOptions } from './progress.ts';
-import { renderMarkdownSummary } from './markdown-summary.ts';
+import { appendToJobSummary, renderMarkdownSummary } from './markdown-summary.ts';
 import { TimelineBuilder } from './timeline.ts';
 
 /** Executes one run, and writes report.html and junit.xml into the run's directory. */
@@ -68,10 +68,7 @@ export async function runGateAndReport(
   }
 
   process.stdout.write(renderGateOutcome(gate, { verbose: options.verbose === true }));
-
-  // GitHub Actions sets this variable to a file whose Markdown it shows on the summary page of the job.
-  const summaryFile = process.env['GITHUB_STEP_SUMMARY'] ?? '';
-  if (summaryFile !== '') appendFileSync(summaryFile, renderMarkdownSummary(gate));
+  appendToJobSummary(renderMarkdownSummary(gate));
   return gate;
 }
 

@@ -11,14 +11,15 @@
  * - ./recorder.ts records the project, ./points.ts derives the fault points, and ./trials.ts combines them with faults.
  * - ./sweep.ts has the search loop, and ./confirmation.ts reproduces its failures.
  * - ./trial-runner.ts runs trials on the copies of the project that ./project-pool.ts manages.
- * - ./state.ts defines the results and the verdict, and ./sweep-report.ts formats them.
+ * - ./state.ts defines the results, and ./verdict.ts evaluates them against the accepted findings of ./baseline.ts.
+ * - ./summary.ts turns the results into texts, from which ./report-files.ts writes the reports.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { SweepOptions, SweepResult } from '../api/types.ts';
 import { NotSteadyError } from '../core/run-context.ts';
-import { RUN_FILES, makeRunDirectory, createRunId, writeJson } from '../core/run/run-directory.ts';
+import { makeRunDirectory, createRunId, writeJson } from '../core/run/run-directory.ts';
 import { POINT_KINDS } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
@@ -26,20 +27,26 @@ import { Duration, parseText } from '../core/util/files.ts';
 import { formatLabCommand } from '../core/util/program.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import type { CommonScenarioFields } from '../explore/failure-files.ts';
+import { Baseline } from './baseline.ts';
 import type { SweepCoverage } from './coverage.ts';
 import { formatFindingHeadline, listFindingSteps } from './finding-text.ts';
 import { SweepLimits } from './limits.ts';
 import { ProjectPool } from './project-pool.ts';
 import { Recorder } from './recorder.ts';
+import { writeSweepReports, writeSweepSummary } from './report-files.ts';
 import { writeReproduction } from './reproduction-files.ts';
 import type { ReproductionOptions } from './reproduction-files.ts';
 import type { SweepRunSettings } from './run-factory.ts';
-import { computeSweepVerdict, isBug, SWEEP_STATE_VERSION, SweepState } from './state.ts';
-import { formatSummary, formatSweepReport, renderSweepReport } from './sweep-report.ts';
+import type { SweepFinding } from './state.ts';
+import { isBug, SWEEP_STATE_VERSION, SweepState } from './state.ts';
+import { createSweepSummary, summarizeTrials } from './summary.ts';
+import type { SweepSummary } from './summary.ts';
+import { formatTrialCounts } from './sweep-report.ts';
 import { Sweep } from './sweep.ts';
 import { TrialRunner } from './trial-runner.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
+import { computeSweepVerdict } from './verdict.ts';
 
 export interface SweepCommandOptions
   extends Omit<SweepRunSettings, 'target'>, Omit<ReproductionOptions, 'target'>, SweepOptions {
@@ -63,7 +70,7 @@ const MAX_CLEAN_UP_SHARE = 0.1;
  * Runs or resumes a sweep, and writes its report. An interrupted sweep also returns a result.
  *
  * @throws UsageError if the sweep cannot be resumed, or if an option does not fit the project.
- * @throws BadFileError if the claims or variables are invalid.
+ * @throws BadFileError if the claims, the variables or the baseline are invalid.
  * @throws BackendUnavailableError if containers cannot be started.
  */
 export function runSweep(target: Target, options: SweepCommandOptions): Promise<SweepResult> {
@@ -77,6 +84,7 @@ class SweepCommand {
   readonly #startedAt = performance.now();
   readonly #variants: SweepVariants;
   readonly #limits: SweepLimits;
+  readonly #baseline: Baseline;
   readonly #savedState: SweepState | null;
   readonly #budgetMs: number;
   readonly #cancelController = new AbortController();
@@ -86,6 +94,8 @@ class SweepCommand {
   readonly #pool: ProjectPool;
   /** Errors and warnings that concern the sweep itself, as opposed to its findings. */
   readonly #problems: string[] = [];
+  /** Whether an error has ended the search. */
+  #hasError = false;
   /** Null until the project has been recorded. */
   #search: { readonly state: SweepState; readonly sweep: Sweep; readonly runner: TrialRunner } | null = null;
 
@@ -97,6 +107,10 @@ class SweepCommand {
           'failed assertions with --assertion instead of --junit',
       );
 
+    if (options.allowPartial === true && options.duration === undefined)
+      throw new UsageError('--allow-partial lets a sweep pass when its time is over, so it needs --duration');
+
+    this.#baseline = options.baseline === undefined ? new Baseline() : Baseline.read(options.baseline);
     this.#target = target;
     this.#options = options;
     this.#variants = new SweepVariants(target.faults);
@@ -143,13 +157,14 @@ class SweepCommand {
   /** Rethrows the error unless the sweep was cut short, the project does not work, or there are findings to report. */
   #handleError(error: unknown): void {
     if (error instanceof NotSteadyError) {
+      this.#hasError = true;
       this.#problems.push(...error.message.split('\n'));
       return;
     }
     if (this.#options.signal.aborted || this.#deadline.aborted) return;
 
-    const hasBug = this.#search?.state.findings.some(isBug) ?? false;
-    if (!hasBug || error instanceof UsageError) throw error;
+    if (this.#listNewBugs().length === 0 || error instanceof UsageError) throw error;
+    this.#hasError = true;
     this.#problems.push(`The sweep has stopped because of an error: ${getErrorMessage(error)}`);
   }
 
@@ -186,7 +201,9 @@ class SweepCommand {
       const remainingText = sweep.isConfirming
         ? 'confirming a failure'
         : `about ${formatDuration(sweep.estimateRemainingMs())} left`;
-      reportProgress(`${formatSummary(this.#getCoverage(state, sweep))} Now: ${remainingText}`);
+      reportProgress(
+        `${formatTrialCounts(summarizeTrials(this.#getCoverage(state, sweep)))} Now: ${remainingText}`,
+      );
     }, PROGRESS_INTERVAL_MS);
     try {
       // The search begins first, so that its first trials get the project that is already running.
@@ -220,6 +237,8 @@ class SweepCommand {
       jobs,
       repeats: options.repeats ?? DEFAULT_REPEATS,
       failFast: options.failFast ?? false,
+      baseline: this.#baseline,
+      rotatesTrials: options.allowPartial ?? false,
       budgetMs: this.#budgetMs,
       getElapsedMs: () => performance.now() - this.#startedAt,
       runTrials: (request) => runner.runTrials(request),
@@ -241,9 +260,10 @@ class SweepCommand {
   }
 
   #checkResumption(state: SweepState, sweep: Sweep): void {
-    // Accepting a point changes the verdict of a sweep that has no work left.
-    const acceptsPoints = (this.#options.acceptUnreached ?? []).length > 0;
-    if (!sweep.hasWorkLeft && !acceptsPoints)
+    // Accepting a point or a finding changes the verdict of a sweep that has no work left.
+    const { acceptUnreached = [], baseline } = this.#options;
+    const mayChangeVerdict = acceptUnreached.length > 0 || baseline !== undefined;
+    if (!sweep.hasWorkLeft && !mayChangeVerdict)
       throw new UsageError(
         `the sweep in ${this.#settings.resultsDirectory} has already run all selected trials. Omit --resume to ` +
           'start a new sweep.',
@@ -279,53 +299,83 @@ class SweepCommand {
       state,
       trials: sweep.trials,
       unrecordedServices: sweep.unrecordedServices,
-      acceptedPoints: this.#options.acceptUnreached ?? [],
+      acceptedPoints: [...(this.#options.acceptUnreached ?? []), ...this.#baseline.unreachedPoints],
+      baseline: this.#baseline,
+      // Only the lack of time excuses a trial, and not an error or a start that could not be recorded.
+      allowsPartial: this.#options.allowPartial === true && !this.#hasError && sweep.problems.length === 0,
       variants: this.#variants,
       claimNames: this.#limits.claimNames,
       selectedKinds: this.#options.only ?? POINT_KINDS,
     };
   }
 
+  #listNewBugs(): readonly SweepFinding[] {
+    const findings = this.#search?.state.findings ?? [];
+    return findings.filter((finding) => isBug(finding) && !this.#baseline.accepts(finding));
+  }
+
   #writeReport({ hasLeftovers }: { readonly hasLeftovers: boolean }): SweepResult {
     const directory = this.#settings.resultsDirectory;
-    const chooseVerdict = (searchVerdict: SweepResult['verdict']): SweepResult['verdict'] => {
-      if (this.#options.signal.aborted) return 'interrupted';
-      return hasLeftovers ? 'error' : searchVerdict;
-    };
+    const searchSummary = this.#summarizeSearch();
+    let { verdict } = searchSummary;
+    if (hasLeftovers) verdict = 'error';
+    if (this.#options.signal.aborted) verdict = 'interrupted';
 
-    if (this.#search === null) {
-      if (this.#deadline.aborted)
-        this.#problems.push('The time was over before the project had been recorded. Raise --duration.');
-      return { verdict: chooseVerdict('inconclusive'), findings: [], lines: this.#problems, directory };
-    }
+    const summary = { ...searchSummary, verdict };
+    writeSweepSummary(summary, directory);
+    if (this.#search !== null) writeJson(directory, STATE_FILE, this.#search.state);
 
-    const { state, sweep, runner } = this.#search;
-    const variants = this.#variants;
-    const coverage = this.#getCoverage(state, sweep);
-    const searchVerdict = computeSweepVerdict(coverage);
-    const verdict = chooseVerdict(sweep.hasGivenUp && searchVerdict !== 'fail' ? 'error' : searchVerdict);
-
-    const reproductionOptions = { ...this.#options, target: this.#target };
-    const instructionsByFinding = new Map(
-      state.findings.map((finding) => [
-        finding,
-        writeReproduction(finding, runner, variants, reproductionOptions),
-      ]),
-    );
-    const problems = [...this.#problems, ...sweep.problems, ...this.#describeRemainingWork(sweep)];
-    const report = { ...coverage, verdict, problems, instructionsByFinding };
-    const reportPath = path.join(directory, RUN_FILES.report);
-    writeFileSync(reportPath, renderSweepReport(report, directory));
-    writeJson(directory, STATE_FILE, state);
-
-    const findings = state.findings.filter(isBug).map((finding) => ({
+    const findings = this.#listNewBugs().map((finding) => ({
       checker: finding.evidence.checker,
-      headline: formatFindingHeadline(finding, variants),
-      fault: variants.describeTrials(listFindingSteps(finding)),
+      headline: formatFindingHeadline(finding, this.#variants),
+      fault: this.#variants.describeTrials(listFindingSteps(finding)),
       repeated: finding.reproduction?.repeated ?? { failed: 0, of: 0 },
       foundAtMs: finding.foundAtMs,
     }));
-    return { verdict, findings, lines: [...formatSweepReport(report), `report: ${reportPath}`], directory };
+    return { verdict, findings, lines: writeSweepReports(summary, directory), directory };
+  }
+
+  /** Summarises the results, and writes the files that repeat each new finding. */
+  #summarizeSearch(): SweepSummary {
+    const { seed, shard = { index: 1, count: 1 } } = this.#options;
+    const commonFields = { shard, durationMs: performance.now() - this.#startedAt };
+
+    if (this.#search === null) {
+      const remarks = [...this.#problems];
+      if (this.#deadline.aborted)
+        remarks.push('The time was over before the project had been recorded. Raise --duration.');
+      const emptyLists = {
+        trials: [],
+        findings: [],
+        baselineEntries: [],
+        uncheckedItems: [],
+        callErrors: [],
+      };
+      return {
+        ...commonFields,
+        ...emptyLists,
+        target: this.#target.name,
+        seed,
+        verdict: 'inconclusive',
+        remarks,
+      };
+    }
+
+    const { state, sweep, runner } = this.#search;
+    const coverage = this.#getCoverage(state, sweep);
+    const searchVerdict = computeSweepVerdict(coverage);
+    const verdict = sweep.hasGivenUp && searchVerdict !== 'fail' ? 'error' : searchVerdict;
+
+    const reproductionOptions = { ...this.#options, target: this.#target };
+    const newFindings = state.findings.filter((finding) => !this.#baseline.accepts(finding));
+    const instructionsByFinding = new Map(
+      newFindings.map((finding) => [
+        finding,
+        writeReproduction(finding, runner, this.#variants, reproductionOptions),
+      ]),
+    );
+    const problems = [...this.#problems, ...sweep.problems, ...this.#describeRemainingWork(sweep)];
+    return createSweepSummary({ ...coverage, ...commonFields, verdict, problems, instructionsByFinding });
   }
 
   #describeRemainingWork(sweep: Sweep): readonly string[] {
@@ -342,10 +392,9 @@ class SweepCommand {
 
   #explainEarlyEnd(sweep: Sweep): string {
     const { signal, failFast = false, duration } = this.#options;
-    const hasBug = this.#search?.state.findings.some(isBug) ?? false;
 
     if (signal.aborted) return 'the sweep was interrupted';
-    if (failFast && hasBug) return 'the sweep stops at its first finding';
+    if (failFast && this.#listNewBugs().length > 0) return 'the sweep stops at its first finding';
     if (duration !== undefined && !sweep.hasGivenUp) return 'they did not fit into the time limit';
     return 'of the problems above';
   }

@@ -2,12 +2,14 @@
  * Explains the limits of a sweep's verdict (see ./command.ts): what the sweep did not check, and what keeps it from
  * passing although it has no finding.
  */
+import { REPEATED_WRITES_CLAIM } from '../compose/repeated-writes.ts';
 import { POINT_KINDS } from '../core/search/variants.ts';
 import type { PointKind } from '../core/search/variants.ts';
 import { isBug } from './state.ts';
-import type { SweepProgress, TrialOutcome } from './state.ts';
+import type { TrialOutcome } from './state.ts';
 import { getTrialKey } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
+import type { SweepProgress } from './verdict.ts';
 
 export interface SweepCoverage extends SweepProgress {
   readonly variants: SweepVariants;
@@ -30,8 +32,8 @@ const LOSS_CLAIMS = ['no-lost-items', 'no-lost-writes'];
 const DUPLICATE_CLAIMS = ['no-duplicates'];
 
 /** The faults that no sweep injects. */
-const PERMANENT_GAPS =
-  'power loss, wrong clocks, slow or lossy networks, errors that a database reports, and several faults at once';
+const PERMANENT_GAPS = 'power loss, wrong clocks, slow or lossy networks, and several faults at once';
+export const OTHER_SHARDS_TEXT = 'trials that belong to other shards';
 
 /** Lists what the sweep has not checked. Each entry completes the heading "Not checked". */
 export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
@@ -41,7 +43,7 @@ export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
   const unselectedCount =
     variants.createTrials(state.points).filter((trial) => coverage.selectedKinds.includes(trial.point.kind))
       .length - trials.length;
-  if (unselectedCount > 0) items.push(`${unselectedCount} trials that belong to other shards`);
+  if (unselectedCount > 0) items.push(`${unselectedCount} ${OTHER_SHARDS_TEXT}`);
 
   for (const status of ['unsupported', 'inapplicable'] as const) {
     for (const [reason, sameTrials] of groupByReason(coverage, status)) {
@@ -57,8 +59,9 @@ export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
 
 /** Lists the trials that have neither passed nor failed, each with the reason and with what the user can do. */
 export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
-  const { state, variants, acceptedPoints } = coverage;
-  const explainedCheckers = state.findings.filter(isBug).map(({ evidence }) => evidence.checker);
+  const { state, variants, acceptedPoints, baseline } = coverage;
+  const newBugs = state.findings.filter((finding) => isBug(finding) && !baseline.accepts(finding));
+  const explainedCheckers = newBugs.map(({ evidence }) => evidence.checker);
   const strayFailureTexts = state.strayFailures
     .filter(({ checker }) => !explainedCheckers.includes(checker))
     .map(({ text }) => text);
@@ -68,7 +71,8 @@ export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
     if (acceptedPoints.includes(name)) continue;
     items.push(
       `[${name}] was not reached, even on a new project, so its faults had no effect. Make the workload cause it ` +
-        `more often, or accept that it stays untested with --accept-unreached ${JSON.stringify(name)}`,
+        `more often, or accept that it stays untested with --accept-unreached ${JSON.stringify(name)}, ` +
+        'or under "unreached:" in your --baseline',
     );
   }
 
@@ -101,9 +105,13 @@ function describeDataChecks({ claimNames }: SweepCoverage): readonly string[] {
   const exception = claimNames.includes('assertions')
     ? "unless your command's assertions"
     : 'unless your own checks';
+  const seesRepeatedInserts = missingKinds.includes('duplicated') && isClaimed([REPEATED_WRITES_CLAIM]);
+  const proxyText = seesRepeatedInserts
+    ? 'The lab itself sees only an SQL insert that is repeated with the same values. '
+    : '';
   return [
-    `${missingKinds.join(' or ')} data, which goes unnoticed ${exception} look for it. To let the lab check it, ` +
-      'give a workload the functions submit and list',
+    `${missingKinds.join(' or ')} data, which goes unnoticed ${exception} look for it. ${proxyText}To let the lab ` +
+      'check all data, give a workload the functions submit and list',
   ];
 }
 
@@ -129,7 +137,7 @@ function describeMissingKinds({
 
   const hasHttpPoint = state.points.some((point) => point.traits.includes('http'));
   if (!hasHttpPoint && selectedKinds.includes('message'))
-    items.push('HTTP error responses, because no service sent plain HTTP/1 requests to another');
+    items.push('HTTP error responses, because no service sent unencrypted HTTP requests to another');
   return items;
 }
 
@@ -138,11 +146,15 @@ function listUnreachedPoints(coverage: SweepCoverage): readonly string[] {
   return [...new Set(unreachedTrials.map((trial) => trial.point.name))];
 }
 
+/** The trials of an accepted finding need no explanation, and are left out. */
 function groupByReason(
-  { state, trials }: SweepCoverage,
+  { state, trials, baseline }: SweepCoverage,
   status: TrialOutcome['status'],
 ): ReadonlyMap<string, readonly Trial[]> {
+  const acceptedKeys = baseline.listAcceptedKeys(state.findings);
   const getOutcome = (trial: Trial): TrialOutcome | undefined => state.outcomes[getTrialKey(trial)];
-  const trialsWithStatus = trials.filter((trial) => getOutcome(trial)?.status === status);
+  const trialsWithStatus = trials.filter(
+    (trial) => getOutcome(trial)?.status === status && !acceptedKeys.has(getTrialKey(trial)),
+  );
   return Map.groupBy(trialsWithStatus, (trial) => getOutcome(trial)?.reason ?? '');
 }

@@ -11,6 +11,7 @@ const SYMPTOM_TEXTS: Readonly<Record<string, (subject: string | null) => string>
   'calls-end': (call) => `Hanging call: ${call ?? 'a call'} never ends`,
   'no-lost-items': (call) => `Lost item: an item that ${call ?? 'the workload'} had stored disappears`,
   'no-duplicates': (call) => `Duplicate item: ${call ?? 'a call'} takes effect twice`,
+  'no-repeated-writes': () => 'Duplicate row: a committed insert is repeated',
   'all-processed': (call) =>
     `Unprocessed item: an item that ${call ?? 'the workload'} had stored is never processed`,
   assertions: () => 'Failed assertion: the command finds a wrong result',

@@ -46,7 +46,12 @@ it('allows for a timeout of a minute after a long fault, and for the errors of t
 
   const fields = limits.createTrialFields({ ...CLEAN_RUN_PROFILE, failureShare: 0.025 }, { isLong: true });
 
-  expect(fields.claims).toEqual({ 'calls-end': '70s', recovery: '70s', 'background-errors': '2.5%' });
+  expect(fields.claims).toEqual({
+    'calls-end': '70s',
+    recovery: '70s',
+    'background-errors': '2.5%',
+    'no-repeated-writes': true,
+  });
 });
 
 it.each([
@@ -55,8 +60,21 @@ it.each([
   ['a project that overloads the machine', 2, 24, 3, 1],
   ['an engine with little memory', 8, 4, 0.01, 2],
 ])('limits the copies for %s', (_situation, coreCount, memoryGib, usedCores, copyCount) => {
-  expect(computeCopyLimit({ coreCount, memoryBytes: memoryGib * GIB }, usedCores, 3)).toBe(copyCount);
+  expect(
+    computeCopyLimit({ coreCount, idleCoreCount: coreCount, memoryBytes: memoryGib * GIB }, usedCores, 3),
+  ).toBe(copyCount);
 });
+
+it.each([
+  [7, 8],
+  [2, 4],
+  [0, 2],
+])(
+  'leaves room for other programs: with %i of 8 cores idle, it allows %i copies',
+  (idleCoreCount, copyCount) => {
+    expect(computeCopyLimit({ coreCount: 8, idleCoreCount, memoryBytes: 64 * GIB }, 0.5, 3)).toBe(copyCount);
+  },
+);
 
 it('takes an open call for hanging only once a later one has succeeded', () => {
   const history = new History(null);

@@ -3,6 +3,7 @@
  * without faults has measured.
  */
 import type { StableTimes } from '../compose/recovery-workload.ts';
+import { REPEATED_WRITES_CLAIM } from '../compose/repeated-writes.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
 import { listCheckers } from '../core/run/history-evaluator.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
@@ -62,6 +63,8 @@ const CALLS_PER_TRIAL = 3;
 export class SweepLimits {
   /** Classifies the checkers of the sweep's runs. */
   readonly categories: CheckerCategories;
+  /** The names of the claims that the trials check. */
+  readonly claimNames: readonly string[];
   readonly #target: Target;
   readonly #userFields: CommonScenarioFields;
   readonly #claims: Parameters<typeof findBudgetMs>[0];
@@ -79,11 +82,7 @@ export class SweepLimits {
     const trialFields = this.createTrialFields({ slowestCallMs: 0, failureShare: 0 }, { isLong: false });
     const trialScenario = createEmptyScenario(target, trialFields, { file: 'sweep', nodes });
     this.categories = new CheckerCategories(listCheckers(target, trialScenario));
-  }
-
-  /** The names of the claims that the target and the user make. */
-  get claimNames(): readonly string[] {
-    return Object.keys(this.#claims);
+    this.claimNames = Object.keys(trialScenario.claims);
   }
 
   /** How long a call may take according to the claim `latency`, or 0 if there is no such claim. */
@@ -111,7 +110,8 @@ export class SweepLimits {
       ...(this.#target.explicitClaims ?? []),
       ...Object.keys(this.#userFields.claims ?? {}),
     ];
-    const claims: Record<string, string> = { ...this.#userFields.claims };
+    const claims: Record<string, string | boolean> = { ...this.#userFields.claims };
+    if (!explicitClaims.includes(REPEATED_WRITES_CLAIM)) claims[REPEATED_WRITES_CLAIM] = true;
 
     for (const [claim, defaultMs] of Object.entries(isLong ? LONG_FAULT_LIMITS_MS : DEFAULT_LIMITS_MS)) {
       if (claim === 'all-processed' && !(claim in this.#claims)) continue;

@@ -1,31 +1,43 @@
 /**
- * Groups the recorded requests of a link into message types, which a sweep (see ./command.ts) uses as fault points. The
- * lab does not parse the project's protocols. It groups requests by their HTTP route, or else by their first words, or
- * else by their size.
+ * Groups the recorded requests of a link into message types, which a sweep (see ./command.ts) uses as fault points. If
+ * the proxy knows the protocol, a type is the name that the protocol gives a request. Other requests are grouped by
+ * their first words, or else by their size.
  */
-import type { LinkEnds, ProxiedRequest } from '../core/link.ts';
+import type { LinkEnds, MessageDescription, ProxiedRequest } from '../core/link.ts';
+import { REDACTED } from '../core/util/secrets.ts';
+import { SERVER_ERRORS } from '../core/wire-protocol.ts';
+import type { ServerError } from '../core/wire-protocol.ts';
 
 /** A request that a proxy has recorded. */
 export type RecordedRequest = LinkEnds &
   ProxiedRequest & {
     /** Whether the request was recorded after the lab had closed all connections to provoke new handshakes. */
     readonly isAfterReconnect: boolean;
-    /** Whether the server sent data before the client's next request. */
-    hasResponse: boolean;
+    /** How much of the response has arrived. */
+    response: 'none' | 'partial' | 'complete';
   };
 
 /** The options of a link fault that select the messages of one type. */
-type MessageMatcher = { readonly http: string } | { readonly bytes: number } | { readonly match: string };
+type MessageMatcher =
+  | { readonly request: string }
+  | { readonly http: string }
+  | { readonly bytes: number }
+  | { readonly match: string };
 
 export interface MessageType {
   readonly name: string;
   readonly matcher: MessageMatcher;
-  /** Whether these messages occur only at the start of a connection. */
+  readonly isWrite: boolean;
+  /** The errors that are worth injecting. */
+  readonly errors: readonly ServerError[];
+  /** Whether these messages occur mainly on new connections. */
   readonly isHandshake: boolean;
   /** Whether such a message is unlikely to occur again, so that a trial would wait for it in vain. */
   readonly isRare: boolean;
   /** Whether these requests get a response. A notification or a goodbye gets none. */
   readonly hasResponse: boolean;
+  /** Whether such a response was seen to end. */
+  readonly hasCompleteResponse: boolean;
   /** The readable text of one such request, or null if it has none or may contain a secret. */
   readonly example: string | null;
 }
@@ -61,42 +73,129 @@ const BASE64_PATTERN = /[A-Za-z\d+/]{16,}/g;
 const MAX_EXAMPLE_CHARS = 300;
 /** Ids and counters vary the size of encrypted messages. A size that occurred less often is unlikely to recur. */
 const MIN_SIZE_OCCURRENCES = 3;
-/** Matches the first line of an HTTP request, and captures the method and the path without the query. */
-const HTTP_REQUEST_PATTERN = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
-/**
- * Matches a segment of a URL's path that is probably an id: it contains a digit, or `redacted`, which the lab puts in
- * place of a secret. A version such as `v1` does not match.
- */
-const VARIABLE_SEGMENT_PATTERN = /(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g;
+/** If a segment of otherwise equal paths has at least this many values, and none of them recurs, it is an id. */
+const MIN_DISTINCT_IDS = 4;
+/** For reads, one error of a statement is enough, because they have no effect that a wrong retry could repeat. */
+const ERRORS_FOR_READS = new Set<ServerError>(['cancelled', 'loading', 'too-many-connections']);
 
-/** Groups the requests of one link into message types. The most frequent type comes first. */
+type ParsedRecording = RecordedRequest & { readonly message: MessageDescription };
+
+/** Groups the requests of one link into message types. The writes come first, and then the most frequent types. */
 export function listMessageTypes(requests: readonly RecordedRequest[]): readonly MessageType[] {
-  const tokenCounts = countTokens(requests);
-  const requestsByType = Map.groupBy(requests, (request) => computeTypeName(request, tokenCounts));
-  const typeNames = [...requestsByType.keys()];
-  const groupsByFrequency = [...requestsByType].toSorted(([, a], [, b]) => b.length - a.length);
   const hasLongConnections = !requests.every(isEarlyInConnection);
+  const unparsedRequests = requests.filter((request) => !isParsed(request));
+
+  const types = [
+    ...listParsedTypes(requests.filter(isParsed), hasLongConnections),
+    ...listGuessedTypes(unparsedRequests, hasLongConnections),
+  ];
+  return types.toSorted((a, b) => Number(b.isWrite) - Number(a.isWrite));
+}
+
+function isParsed(request: RecordedRequest): request is ParsedRecording {
+  return request.message !== undefined;
+}
+
+function listParsedTypes(
+  requests: readonly ParsedRecording[],
+  hasLongConnections: boolean,
+): readonly MessageType[] {
+  const routesByName = generalizeRoutes(requests.filter(({ message }) => message.isHttp));
+  const groups = groupByFrequency(requests, ({ message }) => routesByName.get(message.name) ?? message.name);
+
+  return groups.flatMap(([name, typeRequests]) => {
+    const { message } = typeRequests[0] as ParsedRecording;
+    const isHttp = routesByName.has(message.name) && /^[A-Z]+ \/\S*$/.test(name);
+    // A read or a write is normal traffic even if it is always the first request of its connection.
+    const isHandshake =
+      message.kind === 'handshake' ||
+      (message.kind === 'other' && looksLikeHandshake(typeRequests, hasLongConnections));
+    const isOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
+    // A type that needs a new connection is reached if the fault closes the open ones. Others may have been retries.
+    if (isOnlyAfterReconnect && !isHandshake && !typeRequests.every(isEarlyInConnection)) return [];
+
+    return {
+      name,
+      matcher: isHttp ? { http: name } : { request: name },
+      isWrite: message.kind === 'write',
+      errors: listPromisingErrors(typeRequests),
+      isHandshake: isHandshake || isOnlyAfterReconnect,
+      isRare: false,
+      ...describeResponses(typeRequests),
+      example: message.example ?? null,
+    };
+  });
+}
+
+/** Lists the errors that most requests of a type allow, without those that would only repeat another trial. */
+function listPromisingErrors(requests: readonly ParsedRecording[]): readonly ServerError[] {
+  const errors = SERVER_ERRORS.filter((error) => {
+    const suitableRequests = requests.filter(({ message }) => message.errors.includes(error));
+    return 2 * suitableRequests.length > requests.length;
+  });
+
+  if (requests[0]?.message.kind === 'read') return errors.filter((error) => ERRORS_FOR_READS.has(error));
+  // Applications treat a serialization failure like a deadlock.
+  return errors.includes('deadlock') ? errors.filter((error) => error !== 'serialization-failure') : errors;
+}
+
+/**
+ * Maps the name of each HTTP request to its route. The proxy has already replaced the ids that have digits. This
+ * function also replaces secrets, and ids that consist of letters.
+ */
+function generalizeRoutes(requests: readonly ParsedRecording[]): ReadonlyMap<string, string> {
+  const listPatterns = (name: string): readonly string[] => {
+    const segments = name.split('/');
+    return segments.slice(1).map((_, index) => segments.with(index + 1, '*').join('/'));
+  };
+  const requestsByName = Map.groupBy(requests, ({ message }) => message.name);
+  const uniqueNames = [...requestsByName]
+    .filter(([, sameRequests]) => sameRequests.length === 1)
+    .map(([name]) => name);
+  const occurrencesByPattern = Map.groupBy(uniqueNames.flatMap(listPatterns), (pattern) => pattern);
+  const isCommon = (pattern: string): boolean =>
+    (occurrencesByPattern.get(pattern)?.length ?? 0) >= MIN_DISTINCT_IDS;
+
+  const routesByName = new Map<string, string>();
+  for (const [name, sameRequests] of requestsByName) {
+    // The methods of a gRPC service differ only in their last segment too, but are not ids.
+    const mayHaveId = sameRequests.length === 1 && !sameRequests[0]?.text.includes('application/grpc');
+    const route = (mayHaveId ? listPatterns(name).find(isCommon) : undefined) ?? name;
+    const segments = route.split('/').map((segment) => (segment.includes(REDACTED) ? '*' : segment));
+    routesByName.set(name, segments.join('/'));
+  }
+  return routesByName;
+}
+
+function listGuessedTypes(
+  requests: readonly RecordedRequest[],
+  hasLongConnections: boolean,
+): readonly MessageType[] {
+  const tokenCounts = countTokens(requests);
+  const groups = groupByFrequency(requests, (request) => computeTypeName(request, tokenCounts));
+  const typeNames = groups.map(([name]) => name);
 
   const types: MessageType[] = [];
-  for (const [name, typeRequests] of groupsByFrequency) {
+  for (const [typeName, typeRequests] of groups) {
     const [sample] = typeRequests;
     if (sample === undefined) continue;
 
-    // A type is a handshake if it occurs only early in a connection. If all connections are short, that proves nothing.
-    // The type must then also have appeared only after the lab forced a reconnect.
     const occursOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
-    const isHandshake =
-      typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
+    const isHandshake = looksLikeHandshake(typeRequests, hasLongConnections);
     // A type that appeared only after the forced reconnect, but is no handshake, is not normal traffic.
     if (occursOnlyAfterReconnect && !isHandshake) continue;
 
     const words = extractWords(sample, tokenCounts);
-    // A pipelining client sends its next request before the response, so a few responses are enough.
-    const hasResponse = typeRequests.some((request) => request.hasResponse);
-    const commonFields = { name, isHandshake, hasResponse, isRare: false, example: null };
-    if (findHttpRoute(sample) !== null) {
-      types.push({ ...commonFields, matcher: { http: name } });
-    } else if (words.length === 0) {
+    const commonFields = {
+      name: isHandshake ? `${typeName} (handshake)` : typeName,
+      isWrite: false,
+      errors: [],
+      isHandshake,
+      isRare: false,
+      ...describeResponses(typeRequests),
+      example: null,
+    };
+    if (words.length === 0) {
       const isRare = !isHandshake && typeRequests.length < MIN_SIZE_OCCURRENCES;
       types.push({ ...commonFields, matcher: { bytes: sample.bytes }, isRare });
     } else if (!isPipelinedCombination(words, typeNames)) {
@@ -106,6 +205,32 @@ export function listMessageTypes(requests: readonly RecordedRequest[]): readonly
     }
   }
   return types;
+}
+
+function groupByFrequency<Request>(
+  requests: readonly Request[],
+  getName: (request: Request) => string,
+): readonly (readonly [name: string, requests: readonly Request[]])[] {
+  return [...Map.groupBy(requests, getName)].toSorted(([, a], [, b]) => b.length - a.length);
+}
+
+/**
+ * A type is a handshake if it occurs only early in a connection. If all connections are short, that proves nothing. The
+ * type must then also have appeared only after the lab forced a reconnect.
+ */
+function looksLikeHandshake(requests: readonly RecordedRequest[], hasLongConnections: boolean): boolean {
+  const occursOnlyAfterReconnect = requests.every((request) => request.isAfterReconnect);
+  return requests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
+}
+
+/** The recording may end before a response, so a few responses are enough. */
+function describeResponses(
+  requests: readonly RecordedRequest[],
+): Pick<MessageType, 'hasResponse' | 'hasCompleteResponse'> {
+  return {
+    hasResponse: requests.some(({ response }) => response !== 'none'),
+    hasCompleteResponse: requests.some(({ response }) => response === 'complete'),
+  };
 }
 
 /** Returns whether a request came early enough on its connection to be part of a handshake. */
@@ -138,26 +263,11 @@ function findExample({ text }: RecordedRequest): string | null {
     .slice(0, MAX_EXAMPLE_CHARS);
 }
 
-/** Returns whether the request is an HTTP request. */
-export function isHttpRequest({ text }: RecordedRequest): boolean {
-  return HTTP_REQUEST_PATTERN.test(text);
-}
-
-/** Names the type of a request after its HTTP route, or else after its first words, or else after its size. */
+/** Names the type of a request after its first words, or else after its size. */
 function computeTypeName(request: RecordedRequest, tokenCounts: TokenCounts): string {
-  const route = findHttpRoute(request);
-  if (route !== null) return route;
-
   const words = extractWords(request, tokenCounts);
   if (words.length === 0) return `${request.bytes} bytes`;
   return words.map((word) => word.slice(0, MAX_WORD_LENGTH_IN_NAME)).join(' ');
-}
-
-/** Returns a route such as `GET /v1/orders/*`, with a wildcard for each id. Returns null for other protocols. */
-function findHttpRoute({ text }: RecordedRequest): string | null {
-  const methodAndPath = HTTP_REQUEST_PATTERN.exec(text)?.[1];
-  if (methodAndPath === undefined) return null;
-  return methodAndPath.replaceAll(VARIABLE_SEGMENT_PATTERN, '*');
 }
 
 /** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids and secrets are left out. */

@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { parseFileCalls } from '../backends/docker/strace.ts';
+import type { MessageDescription } from '../core/link.ts';
+import { SERVER_ERRORS } from '../core/wire-protocol.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { kill } from '../faults/kill.ts';
@@ -11,6 +13,7 @@ import {
   listServicePoints,
   listStartUpPoints,
   listSyscallPoints,
+  listUnparsedLinks,
 } from './points.ts';
 import type { FaultPoint } from './points.ts';
 import { SweepVariants } from './trials.ts';
@@ -72,17 +75,56 @@ it('aims at a handshake with fresh connections, and leaves out what only the clo
   });
 });
 
-it('names a request of HTTP by its method and its path, whatever its ids and its query', () => {
-  const lines = [
-    'GET /api/v1/orders/17',
-    'GET /api/v1/orders/a18?x=1',
-    'GET /api/v1/stock',
-    'PUT /api/v1/stock',
-  ];
-  const aims = listAimsByPoint(...lines.map((line) => createRequest(`${line} HTTP/1.1\r\n`, 20)));
-  expect(Object.values(aims)).toEqual(
-    ['GET /api/v1/orders/*', 'GET /api/v1/stock', 'PUT /api/v1/stock'].map((http) => ({ from: 'api', http })),
+it('takes the names of a known protocol, and tries the writes first', () => {
+  const read = createParsedRequest('SELECT FROM stock');
+  const write = createParsedRequest('INSERT INTO orders', { kind: 'write' }, 1);
+
+  expect(Object.entries(listAimsByPoint(read, read, write))).toEqual([
+    ['api → db: INSERT INTO orders', { from: 'api', request: 'INSERT INTO orders' }],
+    ['api → db: SELECT FROM stock', { from: 'api', request: 'SELECT FROM stock' }],
+  ]);
+});
+
+// This is the case R08, in which the nonces of logins became points.
+it('gives the login of a known protocol one point, whose name does not depend on the recording', () => {
+  const logins = ['nonceA', 'nonceB'].map((text, connection) => ({
+    ...createParsedRequest('login', { kind: 'handshake' }, 1),
+    text,
+    connection,
+  }));
+  const expectedAims = { 'api → db: login': { from: 'api', request: 'login', fresh: true } };
+
+  expect(listAimsByPoint(...logins)).toEqual(expectedAims);
+  expect(listAimsByPoint(...logins.map((login) => ({ ...login, isAfterReconnect: true })))).toEqual(
+    expectedAims,
   );
+});
+
+it('replaces secrets, and ids without digits, in the path of an HTTP request', () => {
+  const userRoutes = ['ann', 'bob', 'eve', 'joe'].map((user) => `GET /users/${user}/orders`);
+  const routes = [...userRoutes, 'GET /users/me/orders', 'GET /users/me/orders', 'PUT /hooks/[redacted]'];
+
+  expect(Object.values(listAimsByPoint(...routes.map((route) => createParsedRequest(route))))).toEqual(
+    ['GET /users/*/orders', 'GET /users/me/orders', 'PUT /hooks/*'].map((http) => ({ from: 'api', http })),
+  );
+});
+
+it('tries only the errors that suit a request', () => {
+  const errors = ['deadlock', 'serialization-failure', 'cancelled'] as const;
+  const requests = [
+    createParsedRequest('SELECT', { errors }),
+    createParsedRequest('UPDATE a', { kind: 'write', errors: [...errors, 'read-only'] }),
+  ];
+
+  expect(listVariantsByPoint(listMessagePoints(requests, LAYOUT).points)).toEqual({
+    'api → db: SELECT': 'lose-response lose close cancelled reconnect half stall',
+    'api → db: UPDATE a': 'lose-response lose close cancelled deadlock reconnect read-only half stall',
+  });
+});
+
+it('lists the links whose protocol is unknown', () => {
+  expect(listUnparsedLinks([createParsedRequest('GET')], LAYOUT)).toEqual([]);
+  expect(listUnparsedLinks([createRequest('\x17\x03\x03', 20)], LAYOUT)).toEqual(['api → db']);
 });
 
 it('names encrypted messages by their size, and counts the sizes that are too rare', () => {
@@ -146,13 +188,15 @@ it('counts a file that gets a new name for each write, and gives it no point', (
 
 it('tries faults of the response only if there is one, and error statuses only on HTTP', () => {
   const requests = [
-    { ...createRequest('goodbye', 20), hasResponse: false },
-    createRequest('GET /stock HTTP/1.1\r\n', 21),
+    { ...createRequest('goodbye', 20), response: 'none' as const },
+    createParsedRequest('GET /stock'),
+    { ...createParsedRequest('GET /events'), response: 'partial' as const },
   ];
 
   expect(listVariantsByPoint(listMessagePoints(requests, LAYOUT).points)).toEqual({
     'api → db: goodbye': 'lose reconnect',
     'api → db: GET /stock': 'lose-response lose status-503 close reconnect status-500 status-429 half stall',
+    'api → db: GET /events': 'lose-response lose status-503 reconnect status-500 status-429 half stall',
   });
 });
 
@@ -191,7 +235,12 @@ it('disturbs the dependencies, the first messages and the writes of a starting a
 });
 
 it('makes of each trial a step that a scenario takes', () => {
-  const requests = [createRequest('HELLO', 0), createRequest('GET /stock HTTP/1.1\r\n', 50)];
+  const requests = [
+    createRequest('HELLO', 0),
+    createParsedRequest('GET /stock'),
+    createParsedRequest('UPDATE stock', { kind: 'write', errors: SERVER_ERRORS }),
+    createParsedRequest('COMMIT', { kind: 'other', errors: ['serialization-failure'] }),
+  ];
   const recording = { requests, fileCalls: parseFileCalls(TRACE) };
   const trials = VARIANTS.createTrials([
     ...listMessagePoints(requests, LAYOUT).points,
@@ -236,8 +285,18 @@ function createRequest(text: string, index: number): RecordedRequest {
     connection: 1,
     index,
     isAfterReconnect: false,
-    hasResponse: true,
+    response: 'complete',
   };
+}
+
+/** Creates a request that one of the proxy's protocols has parsed. */
+function createParsedRequest(
+  name: string,
+  fields: Partial<MessageDescription> = {},
+  index = 20,
+): RecordedRequest {
+  const isHttp = name.includes(' /');
+  return { ...createRequest('', index), message: { name, kind: 'read', errors: [], isHttp, ...fields } };
 }
 
 function listVariantsByPoint(points: readonly FaultPoint[]): object {

@@ -9,12 +9,12 @@ import { TEST_PROCESS } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { POINT_KINDS, POINT_TRAITS } from '../core/search/variants.ts';
 import type { PointTrait } from '../core/search/variants.ts';
-import { isHttpRequest, listMessageTypes } from './message-types.ts';
+import { listMessageTypes } from './message-types.ts';
 import type { MessageType, RecordedRequest } from './message-types.ts';
 
 export const FaultPoint = z.strictObject({
   kind: z.enum(POINT_KINDS),
-  /** The name that reports show, such as `api → db: insert into orders`. */
+  /** The name that reports show, such as `api → db: INSERT INTO orders`. */
   name: z.string(),
   /** The service or node into which the faults are injected. */
   victim: z.string(),
@@ -42,7 +42,10 @@ interface Link {
   readonly requests: readonly RecordedRequest[];
 }
 
-/** Only the most frequent message types between two services are kept. TLS causes many types, one for each size. */
+/**
+ * Only the writes and the most frequent message types between two services are kept. TLS causes many types, one for
+ * each size.
+ */
 const MAX_MESSAGE_TYPES_PER_LINK = 24;
 /** The number of replicas of a service that get a point. Each further replica would cost a long trial. */
 const MAX_REPLICAS = 3;
@@ -104,31 +107,45 @@ export function listSyscallPoints(nodeName: string, fileCalls: readonly Recorded
   return { points, omittedCount: fileCalls.length - stableCalls.length };
 }
 
-/** Returns a point for each type of message on each link, unless the type is rare. */
+/** Returns a point for each type of message on each link, unless the type is rare. The writes come first. */
 export function listMessagePoints(requests: readonly RecordedRequest[], layout: Layout): PointSelection {
   // The workload's HTTP client is not part of the system under test. Its requests count only if there are no others.
   const projectLinks = listProjectLinks(requests, layout);
   const links = projectLinks.length > 0 ? projectLinks : groupIntoLinks(requests, layout);
 
-  const points: FaultPoint[] = [];
+  const writePoints: FaultPoint[] = [];
+  const otherPoints: FaultPoint[] = [];
   let omittedCount = 0;
   for (const link of links) {
     const allTypes = listMessageTypes(link.requests);
-    const frequentTypes = allTypes.filter((type) => !type.isRare).slice(0, MAX_MESSAGE_TYPES_PER_LINK);
-    omittedCount += allTypes.length - frequentTypes.length;
+    const selectedTypes = selectMessageTypes(allTypes);
+    omittedCount += allTypes.length - selectedTypes.length;
 
-    for (const type of frequentTypes) {
+    for (const type of selectedTypes) {
       const point = createMessagePoint(link, type);
       // The option `fresh` makes a fault close the open connections, so that the handshake occurs again.
-      const handshakePoint = {
-        ...point,
-        name: `${point.name} (handshake)`,
-        aim: { ...point.aim, fresh: true },
-      };
-      points.push(type.isHandshake ? handshakePoint : point);
+      const aim = type.isHandshake ? { ...point.aim, fresh: true } : point.aim;
+      (type.isWrite ? writePoints : otherPoints).push({ ...point, aim });
     }
   }
-  return { points, omittedCount };
+  return { points: [...writePoints, ...otherPoints], omittedCount };
+}
+
+/** Lists the links with traffic that no protocol has parsed, such as `api → db`. */
+export function listUnparsedLinks(requests: readonly RecordedRequest[], layout: Layout): readonly string[] {
+  const unparsedLinks = listProjectLinks(requests, layout).filter((link) =>
+    link.requests.some(({ message }) => message === undefined),
+  );
+  return unparsedLinks.map(formatLinkName);
+}
+
+/** Keeps the first types, and every handshake of a known protocol, which is rare in a recording but easy to provoke. */
+function selectMessageTypes(types: readonly MessageType[]): readonly MessageType[] {
+  return types
+    .filter((type) => !type.isRare)
+    .filter(
+      (type, index) => index < MAX_MESSAGE_TYPES_PER_LINK || (type.isHandshake && 'request' in type.matcher),
+    );
 }
 
 /**
@@ -191,7 +208,7 @@ export function listStartUpPoints(
     for (const type of listMessageTypes(link.requests)) {
       const { name, aim, traits, ...otherFields } = createMessagePoint(link, type);
       const isSentLater = laterMessages.some(
-        (point) => point.name === name || point.name === `${name} (handshake)`,
+        (point) => removeHandshakeMark(point.name) === removeHandshakeMark(name),
       );
       if (isSentLater || type.isRare || !type.hasResponse) continue;
 
@@ -214,25 +231,40 @@ export function listStartUpPoints(
   };
 }
 
-function createMessagePoint({ sender, receiver, portRole }: Link, type: MessageType): FaultPoint {
-  const portSuffix = portRole === null ? '' : `:${portRole}`;
+/** In an unknown protocol, whether a message belongs to a handshake is a guess that differs between recordings. */
+function removeHandshakeMark(pointName: string): string {
+  return pointName.replace(/ \(handshake\)$/, '');
+}
+
+function formatLinkName({ sender, receiver, portRole }: Link): string {
+  return portRole === null ? `${sender} → ${receiver}` : `${sender} → ${receiver}:${portRole}`;
+}
+
+function createMessagePoint(link: Link, type: MessageType): FaultPoint {
+  const { sender, receiver, portRole } = link;
   const portOption = portRole === null ? {} : { ports: [portRole] };
   // An error response to the workload's own request would test only the workload.
-  const isHttp = 'http' in type.matcher && sender !== TEST_PROCESS;
+  const isFromWorkload = sender === TEST_PROCESS;
+  const isHttp = 'http' in type.matcher && !isFromWorkload;
+  const traits = listTraits({
+    response: type.hasResponse,
+    'complete-response': type.hasCompleteResponse,
+    http: isHttp,
+  });
 
   return {
     kind: 'message',
-    name: `${sender} → ${receiver}${portSuffix}: ${type.name}`,
+    name: `${formatLinkName(link)}: ${type.name}`,
     victim: receiver,
     aim: { from: sender, ...portOption, ...type.matcher },
-    traits: listTraits({ response: type.hasResponse, http: isHttp }),
+    traits: isFromWorkload ? traits : [...traits, ...type.errors],
     ...(type.example === null ? {} : { example: type.example }),
   };
 }
 
 /** Lists the links without the workload's HTTP requests. */
 function listProjectLinks(requests: readonly RecordedRequest[], layout: Layout): readonly Link[] {
-  // The body of a request may arrive separately from its head, so whole connections are left out.
+  // A connection may continue in another protocol, such as WebSocket, so whole connections are left out.
   const getConnectionKey = ({ from, to, connection }: RecordedRequest): string =>
     `${from} ${to} ${connection}`;
   const workloadConnections = new Set(requests.filter(isWorkloadHttpRequest).map(getConnectionKey));
@@ -265,7 +297,7 @@ function groupIntoLinks(requests: readonly RecordedRequest[], { services }: Layo
 }
 
 function isWorkloadHttpRequest(request: RecordedRequest): boolean {
-  return request.from === TEST_PROCESS && isHttpRequest(request);
+  return request.from === TEST_PROCESS && request.message?.isHttp === true;
 }
 
 /** Lists the traits whose value is true. */

@@ -33,6 +33,7 @@ import {
   listServicePoints,
   listStartUpPoints,
   listSyscallPoints,
+  listUnparsedLinks,
 } from './points.ts';
 import type { FaultPoint, PointSelection } from './points.ts';
 import { PRIORITIES } from './project-pool.ts';
@@ -333,6 +334,11 @@ export class Recorder {
     const omissions: string[] = [];
     if (messages.omittedCount > 0)
       omissions.push(`${messages.omittedCount} types of message that occurred only rarely`);
+    for (const linkName of listUnparsedLinks(requests, layout))
+      omissions.push(
+        `errors of the server and repeated writes on [${linkName}], whose traffic is encrypted or in a protocol ` +
+          'that the lab does not know. Its messages are identified only by their first words or their size',
+      );
 
     for (const [nodeName, trace] of fileCallsByNode) {
       if (typeof trace === 'string') {
@@ -402,7 +408,7 @@ function createRequestRecorder(
   requests: RecordedRequest[],
   { closesConnections }: { readonly closesConnections: boolean },
 ): Fault | undefined {
-  const latestRequestByConnection = new Map<string, RecordedRequest>();
+  const requestsByPosition = new Map<string, RecordedRequest>();
 
   const selectCondition: LinkConditionSelector = (link) => ({
     fresh: closesConnections,
@@ -410,27 +416,37 @@ function createRequestRecorder(
       if (requests.length >= MAX_REQUESTS_PER_RECORDING) return null;
 
       const text = request.text.slice(0, MAX_RECORDED_TEXT_LENGTH);
-      const recordedRequest = {
+      const recordedRequest: RecordedRequest = {
         ...link,
         ...request,
         text,
         isAfterReconnect: closesConnections,
-        hasResponse: false,
+        response: 'none',
       };
       requests.push(recordedRequest);
-      latestRequestByConnection.set(`${link.from} ${link.to} ${request.connection}`, recordedRequest);
+      requestsByPosition.set(
+        `${link.from} ${link.to} ${request.connection} ${request.index}`,
+        recordedRequest,
+      );
       return null;
     },
-    onResponse: ({ connection, index }) => {
-      const request = latestRequestByConnection.get(`${link.from} ${link.to} ${connection}`);
-      if (request?.index === index) request.hasResponse = true;
+    onResponse: ({ connection, index, isComplete }) => {
+      const request = requestsByPosition.get(`${link.from} ${link.to} ${connection} ${index}`);
+      if (request !== undefined) request.response = isComplete ? 'complete' : 'partial';
     },
   });
   return cluster.network?.link?.({ kind: 'link', mechanism: 'recording' }, selectCondition);
 }
 
 function redactRequests(requests: readonly RecordedRequest[], secrets: Secrets): RecordedRequest[] {
-  return requests.map((request) => ({ ...request, text: secrets.redact(request.text) }));
+  return requests.map((request) => {
+    const { text, message } = request;
+    if (message === undefined) return { ...request, text: secrets.redact(text) };
+
+    // Only a path can contain a value. The name of a table stays, even if a password happens to be the same word.
+    const name = message.isHttp ? secrets.redact(message.name) : message.name;
+    return { ...request, text: secrets.redact(text), message: { ...message, name } };
+  });
 }
 
 /** Replaces a secret in a segment of a path with a wildcard. */

@@ -40,6 +40,7 @@ type Check = RunResults['checks'][number];
 const CALL_DATED_CHECKERS = new Set([
   'no-lost-items',
   'no-duplicates',
+  'no-repeated-writes',
   'all-processed',
   'calls-end',
   'assertions',

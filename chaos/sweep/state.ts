@@ -1,13 +1,12 @@
 /**
  * Defines the state of a sweep (see ./command.ts), which sweep.json stores. The state has everything that is needed to
- * write the report, or to resume the sweep. This file also computes the verdict from the state.
+ * write the report, or to resume the sweep.
  */
 import { z } from 'zod';
-import type { Verdict } from '../core/verdict.ts';
 import { FaultPoint } from './points.ts';
-import { getTrialKey, Trial } from './trials.ts';
+import { Trial } from './trials.ts';
 
-export const SWEEP_STATE_VERSION = 2;
+export const SWEEP_STATE_VERSION = 3;
 
 export const TrialOutcome = z.strictObject({
   /**
@@ -111,7 +110,7 @@ export type CleanRunProfile = z.infer<typeof CleanRunProfile>;
 export const SweepState = z.strictObject({
   version: z.literal(
     SWEEP_STATE_VERSION,
-    'is that of an older lab, whose results are less strict. Start a new sweep',
+    'is that of an older lab, whose trials are different. Start a new sweep',
   ),
   target: z.string(),
   seed: z.int(),
@@ -143,39 +142,4 @@ export function isBug({ isProof, reproduction, isExamined, doubt }: SweepFinding
   const { failed: failedCount, of: runCount } = reproduction.repeated;
   const hasAlwaysFailed = isExamined && doubt === null && failedCount === runCount;
   return failedCount >= MIN_TIMING_REPRODUCTIONS || hasAlwaysFailed;
-}
-
-/** The facts on which the verdict of a sweep depends. */
-export interface SweepProgress {
-  readonly state: SweepState;
-  /** The trials that the sweep has selected, including those that it has not run. */
-  readonly trials: readonly Trial[];
-  /** The selected services whose first start has not been recorded. */
-  readonly unrecordedServices: readonly string[];
-  /** The names of the points that need not be reached. */
-  readonly acceptedPoints: readonly string[];
-}
-
-/**
- * A sweep passes only if it has neither a finding nor a suspicion, at least one trial has passed, and every other trial
- * is inapplicable, unsupported, or at an unreached point that the user has accepted.
- */
-export function computeSweepVerdict({
-  state,
-  trials,
-  unrecordedServices,
-  acceptedPoints,
-}: SweepProgress): Verdict {
-  if (state.findings.some(isBug)) return 'fail';
-  const hasSuspicion = state.findings.length > 0 || state.strayFailures.length > 0;
-  if (hasSuspicion || unrecordedServices.length > 0) return 'inconclusive';
-
-  const getStatus = (trial: Trial) => state.outcomes[getTrialKey(trial)]?.status;
-  const isSettled = (trial: Trial): boolean => {
-    const status = getStatus(trial);
-    if (status === 'not reached') return acceptedPoints.includes(trial.point.name);
-    return status === 'passed' || status === 'inapplicable' || status === 'unsupported';
-  };
-  const hasPassedTrial = trials.some((trial) => getStatus(trial) === 'passed');
-  return hasPassedTrial && trials.every(isSettled) ? 'pass' : 'inconclusive';
 }

@@ -19,6 +19,20 @@ const SERVICE_POINT: FaultPoint = {
 };
 const WRITE_POINT: FaultPoint = { kind: 'syscall', name: 'log', victim: 'db', aim: {}, traits: [] };
 
+// This is the case S10, which passed because the next trial closed the damaged connection.
+it('checks the damage of an error before another fault closes the connection', async () => {
+  const point = { ...createMessagePoint('a'), traits: ['response', 'cancelled', 'read-only'] as const };
+  const model: ProjectModel = (history, { trials }) => {
+    const variants = trials.map(({ variant }) => variant);
+    const isRepaired = variants.slice(variants.indexOf('cancelled')).includes('reconnect');
+    return history.at(-1) === 'cancelled a' && !isRepaired ? 'recovery' : 'passed';
+  };
+
+  const { verdict } = await sweepModel(model, { state: createSweepState([point]) });
+
+  expect(verdict).toBe('fail');
+});
+
 describe('a sweep of a sound project', () => {
   it('runs each trial once on one project, and says what it has not checked', async () => {
     const { verdict, projects, text } = await sweepModel(SOUND_PROJECT);
@@ -231,8 +245,8 @@ describe('a failure', () => {
   });
 
   it.each([
-    ['recovery', 'pass', /^This exceeded a time limit once, but passed every attempt/m],
-    ['calls-end', 'pass', /^This exceeded a time limit once, but passed every attempt/m],
+    ['recovery', 'pass', /^This happened once, but passed every attempt/m],
+    ['calls-end', 'pass', /^This happened once, but passed every attempt/m],
     ['no-lost-items', 'fail', /^Lost item.*\n {2}It happened once, and did not happen again/m],
   ])('of %s that never recurs leads to the verdict %s', async (checker, expectedVerdict, explanation) => {
     const { verdict, text } = await sweepModel(failOnce(checker, 'passed'));

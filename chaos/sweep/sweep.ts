@@ -9,6 +9,7 @@
  */
 import type { CheckerCategories } from '../explore/checker-categories.ts';
 import { toMessagePattern } from '../core/run/diagnosis.ts';
+import type { Baseline } from './baseline.ts';
 import { Confirmation } from './confirmation.ts';
 import { formatFindingHeadline } from './finding-text.ts';
 import { estimateConfirmationMs, estimateTrialMs } from './limits.ts';
@@ -30,6 +31,10 @@ export interface SweepLoopOptions {
   readonly repeats: number;
   /** Whether the sweep stops at its first new finding. */
   readonly failFast: boolean;
+  /** The findings that are not new. They are confirmed only once. */
+  readonly baseline: Baseline;
+  /** Whether the seed decides with which trial the sweep begins. Otherwise the most promising trials come first. */
+  readonly rotatesTrials: boolean;
   /** How many runs take place at once. */
   readonly jobs: number;
   /** How long the sweep may take. The loop begins only trials that leave time for a confirmation. */
@@ -62,6 +67,8 @@ const MAX_RESERVED_SHARE = 0.3;
 const MAX_CALL_ERRORS = 40;
 /** Seeds are unsigned 32-bit integers. */
 const SEED_MODULUS = 2 ** 32;
+/** The multiples of this number, modulo 1, fill the gaps between their predecessors more evenly than any others. */
+const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 export class Sweep {
   /** The reasons why the sweep could not do some of its work. */
@@ -192,8 +199,11 @@ export class Sweep {
     const isWaitingForConfirmation = failFast && this.isConfirming;
     if (this.#isStopped || this.hasGivenUp || isWaitingForConfirmation) return null;
 
-    const trials = this.pendingTrials.filter(
-      (trial) => !this.#busyKeys.has(getTrialKey(trial)) && this.#hasTimeFor(this.#estimateRunMs([trial])),
+    const trials = this.#orderTrials().filter(
+      (trial) =>
+        this.#getOutcome(trial) === undefined &&
+        !this.#busyKeys.has(getTrialKey(trial)) &&
+        this.#hasTimeFor(this.#estimateRunMs([trial])),
     );
     const [nextTrial] = trials;
 
@@ -213,9 +223,26 @@ export class Sweep {
     return () => this.#runBatch(batch);
   }
 
+  /** With `rotatesTrials`, successive seeds begin at well-spread places in the time that all trials would take. */
+  #orderTrials(): readonly Trial[] {
+    const { trials } = this;
+    if (!this.#options.rotatesTrials) return trials;
+
+    let skippedMs = ((this.#state.seed * GOLDEN_RATIO) % 1) * this.#estimateRunMs(trials);
+    const firstIndex = trials.findIndex((trial) => {
+      skippedMs -= this.#estimateRunMs([trial]);
+      return skippedMs < 0;
+    });
+    return [...trials.slice(firstIndex), ...trials.slice(0, firstIndex)];
+  }
+
   /** Selects the first trials that can share a run. A few trials are spread over all jobs, which ends them sooner. */
   #fillBatch(trials: readonly Trial[]): readonly Trial[] {
-    const candidates = trials.filter((trial) => this.#canShareRun(trial));
+    // The option `fresh` closes all connections before the fault begins.
+    const keepsConnections = (trial: Trial): boolean =>
+      this.#options.variants.getVariant(trial).keepsConnection === true && trial.point.aim['fresh'] !== true;
+    const sharingTrials = trials.filter((trial) => this.#canShareRun(trial));
+    const [candidates = []] = Map.groupBy(sharingTrials, keepsConnections).values();
     const freeJobCount = this.#options.jobs - this.#runningTasks.size;
     const batch = candidates.slice(0, Math.min(MAX_BATCH_SIZE, Math.ceil(candidates.length / freeJobCount)));
     while (batch.length > 1 && !this.#hasTimeFor(this.#estimateRunMs(batch))) batch.pop();
@@ -292,6 +319,10 @@ export class Sweep {
       if (trialResult !== null)
         this.#recordTrialResult(trial, trialResult, { hadEmptyProject: project === 'empty' });
     }
+    for (const warning of result.warnings ?? []) {
+      const note = `Warning: ${warning}`;
+      if (!this.#state.notes.includes(note)) this.#state.notes.push(note);
+    }
     if (result.failure !== null) await this.#handleFailure(result.failure);
   }
 
@@ -326,6 +357,9 @@ export class Sweep {
 
   /** Keeps one failure for each checker. That of a single trial is preferred, because it names the cause. */
   #recordStrayFailure(trials: readonly Trial[], { checker, text }: StrayFailure): void {
+    // Any other trial of the run runs again, and then shows a failure of its own.
+    if (this.#mayBeAccepted(checker, trials)) return;
+
     const { strayFailures } = this.#state;
     const description = this.#describeUnblamedTrials(trials);
     const failure = { checker, text: `This was seen when ${description}: ${text}` };
@@ -333,6 +367,10 @@ export class Sweep {
     const knownIndex = strayFailures.findIndex((known) => known.checker === checker);
     if (knownIndex === -1) strayFailures.push(failure);
     else if (trials.length === 1) strayFailures[knownIndex] = failure;
+  }
+
+  #mayBeAccepted(checker: string, suspects: readonly Trial[]): boolean {
+    return suspects.some((trial) => this.#options.baseline.findEntry(checker, trial) !== undefined);
   }
 
   /** Names a trial only if it is the only one, because nothing shows which of several trials is the cause. */
@@ -429,14 +467,22 @@ export class Sweep {
       if (relevantFinding === undefined) break;
       await this.#confirmations.get(relevantFinding);
     }
-    if (this.#isStopped) throw new Error('the sweep has stopped');
+    if (this.#isStopped) {
+      // The failure can no longer be examined, but it must keep the sweep from passing.
+      const text = `${evidence.details[0] ?? evidence.checker}. The report of that run is ${evidence.report}`;
+      if (!this.#state.findings.some((finding) => this.#isNewBug(finding)))
+        this.#recordStrayFailure(suspects, { checker: evidence.checker, text });
+      throw new Error('the sweep has stopped');
+    }
 
     const victims = suspects.map((suspect) => suspect.point.victim);
+    const mayBeAccepted = this.#mayBeAccepted(evidence.checker, suspects);
     return this.#state.findings.find((finding) => {
       const steps = finding.reproduction?.steps ?? [];
-      return (
-        isBug(finding) && hasSameSymptom(finding) && steps.some((step) => victims.includes(step.point.victim))
-      );
+      const hasSameVictim = steps.some((step) => victims.includes(step.point.victim));
+      // A new failure must not hide behind an accepted finding that looks the same.
+      const hasSameStatus = this.#options.baseline.accepts(finding) === mayBeAccepted;
+      return isBug(finding) && hasSameSymptom(finding) && hasSameVictim && hasSameStatus;
     });
   }
 
@@ -460,7 +506,7 @@ export class Sweep {
       variants,
       categories,
       runTrials,
-      repeats,
+      repeats: this.#mayBeAccepted(finding.evidence.checker, finding.suspects) ? 1 : repeats,
       reportProgress,
       needsEmptyProject: (trial) => this.#needsEmptyProject(trial),
       listRelatedTrials: (suspect) => this.#listRelatedTrials(suspect, finding),
@@ -513,13 +559,17 @@ export class Sweep {
       state.findings = state.findings.filter((other) => other !== finding);
       this.#dismissedSymptoms.add(finding.evidence.symptom);
       state.notes.push(
-        'This exceeded a time limit once, but passed every attempt on new projects, so the machine was ' +
-          `probably busy: ${headline} The report of that run is ${finding.evidence.report}`,
+        'This happened once, but passed every attempt on new projects, so it was probably chance or ' +
+          `a busy machine: ${headline} The report of that run is ${finding.evidence.report}`,
       );
       for (const suspect of clearedSuspects) this.#setOutcome(suspect, { status: 'passed' });
     }
 
-    if (this.#options.failFast && state.findings.includes(finding) && isBug(finding)) this.#stop();
+    if (this.#options.failFast && state.findings.includes(finding) && this.#isNewBug(finding)) this.#stop();
+  }
+
+  #isNewBug(finding: SweepFinding): boolean {
+    return isBug(finding) && !this.#options.baseline.accepts(finding);
   }
 
   #countAttempt(key: string): void {

@@ -34,6 +34,8 @@ export interface TrialRunResult {
   readonly problem: string | null;
   /** A check that has failed, or that suspects a bug, in a run that has a `problem`. */
   readonly strayFailure?: StrayFailure | undefined;
+  /** What the run has observed that may be a bug, but fails no check. */
+  readonly warnings?: readonly string[];
   /** Whether the project was started for this run, with empty volumes. */
   readonly hadEmptyProject: boolean;
 }

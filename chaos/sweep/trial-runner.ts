@@ -3,6 +3,7 @@
  * project has recovered from the previous trial, and the calls that the previous trial has delayed have ended.
  */
 import path from 'node:path';
+import { RepeatedWriteFinder } from '../compose/repeated-writes.ts';
 import type { Death } from '../core/cluster.ts';
 import { FAULT_EVENT } from '../core/history/events.ts';
 import type { Op } from '../core/history/op.ts';
@@ -143,7 +144,8 @@ export class TrialRunner {
     project.history.push(...project.latestTrials);
 
     const hadEmptyProject = isNewProject && project.snapshot === undefined;
-    if (results.verdict !== 'unsupported') return { ...evaluation, hadEmptyProject };
+    if (results.verdict !== 'unsupported')
+      return { ...evaluation, warnings: execution.listWarnings(), hadEmptyProject };
 
     // Only a fault at the start can make a whole run unsupported.
     const outcome = { status: 'unsupported', reason: findRunProblem(results) ?? '' } as const;
@@ -186,6 +188,7 @@ export class TrialRunner {
 class TrialExecution {
   readonly begunTrials: BegunTrial[] = [];
   readonly callLog = new CallLog();
+  readonly #repeatedWriteFinder = new RepeatedWriteFinder();
   readonly #trials: readonly Trial[];
   readonly #callLimitMs: number;
 
@@ -197,6 +200,7 @@ class TrialExecution {
 
   add(op: Op): void {
     this.callLog.add(op);
+    this.#repeatedWriteFinder.add(op);
     if (!FAULT_EVENT.is(op)) return;
 
     // A trial counts as begun only when its fault does, so that an earlier failure is not blamed on it.
@@ -205,6 +209,12 @@ class TrialExecution {
     const begunTrial = this.begunTrials[id];
     if (phase === 'unproven' && begunTrial !== undefined)
       begunTrial.outcome = { status: 'not reached', reason: NOT_REACHED_REASON };
+  }
+
+  listWarnings(): readonly string[] {
+    return this.#repeatedWriteFinder
+      .listRepeatedWrites()
+      .flatMap(({ isDuplicate, text }) => (isDuplicate ? [] : [text]));
   }
 
   async runSteps(nemesis: Nemesis, steps: readonly ScheduledStep[]): Promise<void> {

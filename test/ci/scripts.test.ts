@@ -112,7 +112,7 @@ needs(POSIX_SHELL).describe('.ci/check-target', () => {
     expect(calls).toEqual([
       'npm ci',
       expect.stringMatching(
-        /^node \S+\/launch\.mjs \S+\/main\.ts --target my target\.yml .* --allow-skip a b$/,
+        /^node \S+\/launch\.mjs \S+\/main\.ts gate --allow-skip a b --target my target\.yml /,
       ),
     ]);
   });

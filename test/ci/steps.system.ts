@@ -11,18 +11,20 @@ import { REPOSITORY, withRunner, type Runner } from './runner.ts';
 const CASES = [
   {
     inputs: { target: 'target.yml', scenario: '', seed: '', 'allow-skip': 'a b' },
-    code: 0,
     verdict: 'pass',
   },
   {
     inputs: { target: 'target.yml', scenario: 'all.yml', seed: '7', 'allow-skip': '' },
-    code: 1,
     verdict: 'fail',
   },
 ] as const;
 
 const Step = z.object({ run: z.string(), env: z.record(z.string(), z.string()) });
-const Action = z.object({ runs: z.object({ steps: z.tuple([Step, z.object({ uses: z.string() })]) }) });
+const ForeignAction = z.object({ uses: z.string() });
+const Action = z.object({
+  inputs: z.record(z.string(), z.object({ default: z.string() })),
+  runs: z.object({ steps: z.tuple([ForeignAction, Step, ForeignAction]) }),
+});
 const Template = z.object({
   '.aethel-chaos': z.object({
     before_script: z.array(z.string()),
@@ -31,6 +33,8 @@ const Template = z.object({
   }),
 });
 
+const EXIT_CODES = { pass: 0, fail: 1 };
+const JOB_SUMMARY = '/tmp/job-summary';
 const BUDGET_MS = 1_800_000;
 
 it.each([
@@ -42,26 +46,67 @@ it.each([
   BUDGET_MS,
 );
 
+/** Runs the action's own step with these inputs, and checks its exit code and its outputs. */
+type ActionStep = (
+  inputs: Readonly<Record<string, string>>,
+  verdict: keyof typeof EXIT_CODES,
+) => Promise<void>;
+
 async function github(runner: Runner): Promise<void> {
-  const [lab] = Action.parse(yamlAt('action.yml')).runs.steps;
+  const runAction = await installAction(runner);
+  for (const { inputs, verdict } of CASES) await runAction(inputs, verdict);
+
+  // The sweep's project retries a payment without an id, so a lost response charges twice.
+  const sweep = { mode: 'sweep', target: 'payments.yml', only: 'message' };
+  await runAction(sweep, 'fail');
+  await runner.must(`grep -q '^### Duplicate item' ${JOB_SUMMARY}; rm ${JOB_SUMMARY}
+    echo findings: >baseline.yml
+    grep -o -- '- { check: .*reason: WHY }' "$(cat /tmp/report)/summary.json" |
+      sed 's/WHY/known/; s/\\\\"/"/g' >>baseline.yml`);
+
+  // GitHub would upload the results of each shard, and download them for the job that merges them.
+  const keepShard = 'mkdir -p /tmp/chaos-shards; cp -r "$(cat /tmp/report)" /tmp/chaos-shards/';
+  for (const shard of ['1/2', '2/2']) {
+    await runAction({ ...sweep, baseline: 'baseline.yml', duration: '10m', shard }, 'pass');
+    await runner.must(keepShard);
+  }
+  await runner.must(`rm ${JOB_SUMMARY}`);
+  await runAction({ mode: 'merge' }, 'pass');
+  await runner.must(`grep -q '^### Accepted: Duplicate item' ${JOB_SUMMARY}`);
+}
+
+async function installAction(runner: Runner): Promise<ActionStep> {
+  const { inputs: declaredInputs, runs } = Action.parse(yamlAt('action.yml'));
+  const [, lab] = runs.steps;
   const action = '/action';
   const output = '/tmp/output';
   // A hosted runner has fetched the action, and has the docker command.
   await runner.must(`git clone --quiet --shared ${REPOSITORY} ${action}; cd ${action}
     git checkout --quiet ${runner.commit}; scripts/bootstrap/docker-engine.sh`);
-  for (const { inputs, code, verdict } of CASES) {
+
+  return async (inputs, verdict) => {
     const known = Object.fromEntries(
-      Object.entries(inputs).map(([name, value]) => [`inputs.${name}`, value]),
+      Object.entries(declaredInputs).map(([name, input]) => [
+        `inputs.${name}`,
+        inputs[name] ?? input.default,
+      ]),
     );
     const env = Object.fromEntries(
       Object.entries(lab.env).map(([name, text]) => [name, filled(text, known)]),
     );
-    const context = { GITHUB_ACTION_PATH: action, GITHUB_OUTPUT: output, RUNNER_TEMP: '/tmp' };
-    expect(await runner.unlessEnds(code, lab.run, { ...env, ...context })).toBeNull();
-    const check = `source ${output}; rm ${output}; test $verdict = ${verdict}
+    const context = {
+      GITHUB_ACTION_PATH: action,
+      GITHUB_OUTPUT: output,
+      GITHUB_RUN_NUMBER: '1',
+      GITHUB_STEP_SUMMARY: JOB_SUMMARY,
+      RUNNER_TEMP: '/tmp',
+    };
+    expect(await runner.unlessEnds(EXIT_CODES[verdict], lab.run, { ...env, ...context })).toBeNull();
+
+    const check = `source ${output}; rm ${output}; test $verdict = ${verdict}; echo $report >/tmp/report
       ${junitShows(verdict, '$report/junit.xml')}`;
     expect(await runner.unlessEnds(0, check)).toBeNull();
-  }
+  };
 }
 
 async function gitlab(runner: Runner): Promise<void> {
@@ -71,7 +116,7 @@ async function gitlab(runner: Runner): Promise<void> {
     AETHEL_LAB_REPOSITORY: `file://${REPOSITORY}`,
     AETHEL_LAB_COMMIT: runner.commit,
   });
-  for (const { inputs, code, verdict } of CASES) {
+  for (const { inputs, verdict } of CASES) {
     const env = Object.fromEntries(
       Object.entries(inputs).map(([name, value]) => [
         `AETHEL_LAB_${name.toUpperCase().replace('-', '_')}`,
@@ -79,10 +124,16 @@ async function gitlab(runner: Runner): Promise<void> {
       ]),
     );
     const script = ['source /tmp/variables', ...job.script].join('\n');
-    expect(await runner.unlessEnds(code, script, env)).toBeNull();
+    expect(await runner.unlessEnds(EXIT_CODES[verdict], script, { ...env, CI_PIPELINE_IID: '1' })).toBeNull();
     const check = junitShows(verdict, job.artifacts.reports.junit);
     expect(await runner.unlessEnds(0, check)).toBeNull();
   }
+
+  // With `parallel: 2`, this job runs the shard that has the project's sound requests.
+  const shard = { CI_PIPELINE_IID: '1', CI_NODE_INDEX: '2', CI_NODE_TOTAL: '2' };
+  const sweep = { AETHEL_LAB_MODE: 'sweep', AETHEL_LAB_TARGET: 'payments.yml', AETHEL_LAB_ONLY: 'message' };
+  await runner.must(['source /tmp/variables', ...job.script].join('\n'), { ...shard, ...sweep });
+  await runner.must(`grep -q 'GET /' ${job.artifacts.reports.junit}`);
 }
 
 function yamlAt(name: string): unknown {

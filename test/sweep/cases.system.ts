@@ -10,17 +10,18 @@ import { lab, ROOT, scratch } from '../../chaos/test/targets/lab.ts';
 
 const SWEEP = ['sweep', '--target', 'test/sweep/cases/target.yml', '--out', path.join(scratch, 'resilience')];
 
-/** The finding of each case. S10 is missing, because it needs an error of the database. */
+/** The finding of each case. */
 const FINDINGS = {
   S01: /^No recovery: .* when the service .*\[server\]\.\n.*\n.*NOSCRIPT/m,
-  S02: /^(Hanging call|No recovery): .* when the connection closes after the response \[.*select now/m,
+  S02: /^(Hanging call|No recovery): .* when the connection closes after the response \[.*SELECT now\(\)/m,
   S05: /^(Hanging call|No recovery): .* when every connection is closed without a response, for 45 s/m,
   S06: /^Hanging call: .* when the open connections go silent for ever/m,
-  S07: /^No recovery: .* when a .* the start \[app (starts before server|→ server: show timezone)\]/m,
+  S07: /^No recovery: .* when a .* the start \[app (starts before server|→ server: SHOW)\]/m,
   S09: /^Lost item: .* the response (is )?(503|429) \[app → server: POST \/events\/\*\]/m,
+  S10: /^No recovery: .* when the server cancels the statement \[app → server: SELECT FROM stock\]/m,
   S13: /^No recovery: .* when the service is down for 45 s \[server\]/m,
   S14: /^No recovery: calls of s14.use keep failing when .*server/m,
-  S16: /^Lost item: .* when (the response is lost \[app → server: spop|the service is killed \[app\])/m,
+  S16: /^Lost item: .* when (the response is lost \[app → server: SPOP|the service is killed \[app\])/m,
   S17: /^Crash: app exits when .* \[app: write \/data\/settings\]/m,
   S20: /^Crash: app exits when .* \[(app → server: GET \/(prices|rates)\/\*|server)\]/m,
 };
@@ -47,6 +48,6 @@ it.each(Object.entries(FINDINGS))('finds %s and names its fault', async (CASE, f
 });
 
 // Twins that use the same server share a project. The twin of S01 has another real bug, so it is left out.
-it.each(['S09,S14,S17,S20', 'S02,S06,S07', 'S05,S13', 'S16'])('passes the twins of %s', async (CASE) => {
+it.each(['S09,S14,S17,S20', 'S02,S06,S07,S10', 'S05,S13', 'S16'])('passes the twins of %s', async (CASE) => {
   expect(await lab(0, SWEEP, { CASE })).toContain('verdict: PASS');
 });

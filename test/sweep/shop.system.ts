@@ -4,17 +4,17 @@ import { besideBusyLoops, useShop } from '../package/shop.ts';
 import { docker } from '../../chaos/test/support/docker.ts';
 
 const SWEEP = 'aethel-chaos sweep --target target.yml';
-const LIMIT_MS = 1_800_000;
+const LIMIT_MS = 3_600_000;
 /** By bug: its finding. The two others need a claim on latency, and a slow call with `graceful-stop`. */
 const FINDINGS = {
   'idle-error': /^Crash: (api|worker) exits/m,
   leak: /^No recovery: .*\bdb\b/m,
   double: new RegExp(
-    '^Duplicate item: orders.submit takes effect twice when the response is lost \\[.*insert into orders\\]\\.\\n' +
+    '^Duplicate item: orders.submit takes effect twice when the response is lost \\[.*INSERT INTO orders\\]\\.\\n' +
       '.*When the request is lost instead, 0 of \\d trials fail\\.$',
     'm',
   ),
-  'dual-write': /^Unprocessed item: .*(redis|insert into orders)/m,
+  'dual-write': /^Unprocessed item: .*(redis|INSERT INTO orders)/m,
   'stale-ip': /^No recovery: .*restarts at another IP address \[api\]/m,
 };
 

@@ -12,7 +12,8 @@ import type { ContainerInspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { ProbeReach } from '../probe-matrix.ts';
-import { PROXY_NODE_FLAGS, readProxyProgramFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
+import { getProxyProgramArchive, PROXY_MAIN_FILE } from '../proxy/program-archive.ts';
+import { PROXY_NODE_FLAGS, RemoteProxy } from '../proxy/remote-proxy.ts';
 import { getTunnelServerArguments } from '../proxy/tunnel.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { NftTableListing } from './nft.ts';
@@ -234,12 +235,12 @@ export class Sidecar {
 
   /** Copies the source files of the proxy into the sidecar, and runs them with Node.js. */
   async #startProxy(): Promise<RemoteProxy> {
-    const files = readProxyProgramFiles();
-    for (const [fileName, source] of files) await this.runScript(`printf %s "$1" >/tmp/${fileName}`, source);
-
-    const [mainFileName] = files.map(([fileName]) => fileName);
-    const command = ['node', ...PROXY_NODE_FLAGS, `/tmp/${mainFileName}`];
+    // The standard input first carries the archive, and then the commands for the program.
+    const archive = getProxyProgramArchive();
+    const script = `head -c ${archive.length} | tar -xzm --no-same-owner -C /tmp && exec node "$@"`;
+    const command = ['bash', '-c', script, 'proxy', ...PROXY_NODE_FLAGS, `/tmp/${PROXY_MAIN_FILE}`];
     const { input, output } = await startSidecarProcess(this.#container, command);
+    input.write(archive);
     return new RemoteProxy(input, output);
   }
 

@@ -6,15 +6,27 @@
  * queue of events (data, a close or a reset), which the pipe passes on in their original order when the conditions
  * allow it. In the type `DataDirection`, the client is called the dialler and the server is called the target.
  *
- * This file is copied into containers, so at run time it may import only Node's built-in modules.
+ * This file is copied into containers (see ./program-archive.ts).
  */
-import { STATUS_CODES } from 'node:http';
 import type net from 'node:net';
-import type { ProxyAction, LinkCondition, DataDirection, SilencedSide } from '../../core/link.ts';
+import type {
+  ProxyAction,
+  LinkCondition,
+  DataDirection,
+  ObservedWrites,
+  SilencedSide,
+} from '../../core/link.ts';
+import type { WireProtocol } from '../../core/wire-protocol.ts';
+import { MessageSplitter } from './message-splitter.ts';
+import type { RequestSegment, ResponseSegment, Segment } from './message-splitter.ts';
 
 export interface PipeDependencies {
   /** The active conditions. The owner of this set must call `recheckConditions` on the pipe after each change. */
   readonly conditions: ReadonlySet<LinkCondition>;
+  /** The protocols that may parse the connection. */
+  readonly protocols: readonly WireProtocol[];
+  /** Called for each response that confirms writes. */
+  onWrites(observation: ObservedWrites): void;
   /** Opens the connection to the server. Throws if the server has no address. */
   connectToServer(): net.Socket;
   /** Called for each chunk that arrives during a silence and is held back. */
@@ -25,8 +37,17 @@ export interface PipeDependencies {
   onClosed(): void;
 }
 
-/** What a socket has received: a chunk of data, the sender's close (FIN), or a reset. */
-type SocketEvent = Buffer | 'end' | 'reset';
+/**
+ * What a socket has received: a chunk of data, the sender's close (FIN), or a reset. With `pause`, the socket has
+ * received nothing for a while in the middle of a message.
+ */
+type SocketEvent = Buffer | 'end' | 'reset' | 'pause';
+
+/** An action that a condition has chosen for a request, and that has not been performed yet. */
+interface PendingAction {
+  readonly action: ProxyAction;
+  readonly request: RequestSegment;
+}
 
 interface QueueEntry {
   readonly event: SocketEvent;
@@ -48,6 +69,8 @@ interface Channel {
   readonly deliveredBytesByCondition: WeakMap<LinkCondition, number>;
   /** Ends the channel's current wait early, so that the channel computes again how long it must wait. */
   interruptWait: () => void;
+  /** Runs while the beginning of a message is held back, and then adds the event `pause`. */
+  pauseTimer?: NodeJS.Timeout;
 }
 
 /** The sender is paused while its queue is larger than this, which is about the size of a socket buffer. */
@@ -56,8 +79,11 @@ const MAX_QUEUED_BYTES = 1_048_576;
 /** The estimated memory that a queue entry uses in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 256;
 
-/** How much of a request a condition gets to see when it decides what to do with the request. */
-const MAX_REQUEST_TEXT_BYTES = 8_192;
+/**
+ * While a fault selects messages, the beginning of a message waits this long for its next bytes. It is then forwarded,
+ * so that a parser which expects too much cannot block the connection.
+ */
+const INCOMPLETE_MESSAGE_WAIT_MS = 250;
 
 /** Under a bandwidth limit, data is sent in this many pieces per second. */
 const RATE_LIMIT_PIECES_PER_SECOND = 20;
@@ -89,18 +115,15 @@ export class Pipe {
   readonly #toClient = createChannel('toDialler');
   /** Which side currently receives nothing, or null if there is no silence. */
   #silence: SilencedSide | null = null;
-  /** The actions that conditions have chosen for a request, and that have not been performed yet. */
-  readonly #pendingActions = new Map<LinkCondition, ProxyAction>();
-  /** How many requests the client has sent. The proxy knows no protocol, so every chunk counts as a request. */
-  #requestCount = 0;
-  /** Whether the client has sent a request since the server last sent data. */
-  #isAwaitingResponse = false;
+  readonly #pendingActions = new Map<LinkCondition, PendingAction>();
+  readonly #splitter: MessageSplitter;
   /** Whether the pipe has stopped forwarding for good. */
   #isTerminated = false;
 
   constructor(clientSocket: net.Socket, dependencies: PipeDependencies) {
     this.#clientSocket = clientSocket;
     this.#dependencies = dependencies;
+    this.#splitter = new MessageSplitter(dependencies.protocols);
     this.#readIntoChannel(clientSocket, this.#toServer);
   }
 
@@ -184,6 +207,7 @@ export class Pipe {
   /** Stops forwarding, and closes each socket that is still open with the given function. */
   #terminate(closeSocket: (socket: net.Socket) => void): void {
     this.#isTerminated = true;
+    for (const channel of [this.#toServer, this.#toClient]) clearTimeout(channel.pauseTimer);
     for (const socket of [this.#clientSocket, this.#serverSocket]) {
       if (socket !== null && !socket.destroyed) closeSocket(socket);
     }
@@ -227,12 +251,14 @@ export class Pipe {
       const { event } = entry;
       const computeDeliveryTime = this.#createDeliveryTimeCalculator(channel, entry);
       await this.#waitUntil(channel, computeDeliveryTime);
-      if (isData(event)) await this.#interceptChunk(channel, event);
+      if (this.#isTerminated) return;
+
+      await this.#forwardSegments(channel, this.#takeSegments(channel, event), computeDeliveryTime);
       if (this.#isTerminated) return;
 
       if (event === 'reset') this.reset();
       else if (event === 'end') this.#getReceiver(channel)?.end();
-      else await this.#sendChunk(channel, event, computeDeliveryTime);
+      else this.#watchForPause(channel);
 
       channel.queue.shift();
       channel.queuedBytes -= estimateEntryBytes(event);
@@ -271,73 +297,130 @@ export class Pipe {
     };
   }
 
-  /**
-   * Lets the conditions interfere with a single chunk, in two steps:
-   *
-   * - If the chunk is a request, each condition may choose an action for it or for its response.
-   * - The pending actions for this chunk's direction, such as a delay or a loss, are performed.
-   */
-  async #interceptChunk(channel: Channel, chunk: Buffer): Promise<void> {
-    const { conditions } = this.#dependencies;
+  /** Returns the data that an event makes ready for forwarding. Any event but data ends the wait for a message. */
+  #takeSegments({ direction, pauseTimer }: Channel, event: SocketEvent): readonly Segment[] {
+    clearTimeout(pauseTimer);
+    if (!isData(event)) return this.#splitter.release(direction);
+    return this.#splitter.split(direction, event, { holdsIncompleteFrame: this.#isSelectingMessages() });
+  }
 
-    if (channel === this.#toServer) {
-      const requestIndex = this.#requestCount;
-      this.#requestCount += 1;
-      for (const condition of conditions) await this.#waitForDecision(condition, chunk, requestIndex);
-      this.#isAwaitingResponse = true;
-    } else if (this.#isAwaitingResponse) {
-      this.#isAwaitingResponse = false;
-      const request = { connection: this.#connectionNumber, index: this.#requestCount - 1 };
-      for (const condition of conditions) condition.onResponse?.(request);
+  #watchForPause(channel: Channel): void {
+    const hasFurtherEvents = channel.queue.length > 1;
+    if (hasFurtherEvents || !this.#splitter.isHolding(channel.direction)) return;
+
+    channel.pauseTimer = setTimeout(() => {
+      if (channel.queue.length === 0) this.#enqueue(channel, 'pause');
+    }, INCOMPLETE_MESSAGE_WAIT_MS);
+  }
+
+  #isSelectingMessages(): boolean {
+    return [...this.#dependencies.conditions].some((condition) => condition.decideAction !== undefined);
+  }
+
+  async #forwardSegments(
+    channel: Channel,
+    segments: readonly Segment[],
+    computeDeliveryTime: () => number,
+  ): Promise<void> {
+    // Unless a fault selects messages, the data is written in one piece, as it has arrived.
+    const isSelectingMessages = this.#isSelectingMessages();
+    const undisturbedData: Buffer[] = [];
+
+    for (const segment of segments) {
+      if (segment.type === 'response') this.#reportResponse(segment);
+      if (segment.type === 'abort') this.#closeGracefully();
+      if (this.#isTerminated) continue;
+
+      if (isSelectingMessages)
+        await this.#sendChunk(channel, await this.#intercept(channel, segment), computeDeliveryTime);
+      else undisturbedData.push(segment.data);
+    }
+    await this.#sendChunk(channel, joinChunks(undisturbedData), computeDeliveryTime);
+  }
+
+  #reportResponse(segment: ResponseSegment): void {
+    const { index, isGuess, isFirst, isLast, writes } = segment;
+    if (isFirst || (isLast && !isGuess)) {
+      const response = { connection: this.#connectionNumber, index, isComplete: isLast };
+      for (const condition of this.#dependencies.conditions) condition.onResponse?.(response);
+    }
+    if (writes.length === 0) return;
+
+    const isDisturbed = this.#listDueActions(segment).some(([, { action }]) => action.do !== 'close');
+    this.#dependencies.onWrites({ writes, isResponseLost: isDisturbed || this.#isTerminated });
+  }
+
+  /**
+   * Lets the conditions interfere with a segment, and returns the data to forward in its place. There are two steps:
+   *
+   * - If the segment begins a request, each condition may choose an action for it or for its response.
+   * - The actions that are due at this segment, such as a delay or a loss, are performed.
+   */
+  async #intercept(channel: Channel, segment: Segment): Promise<Buffer> {
+    const { conditions } = this.#dependencies;
+    if (segment.type === 'request') {
+      for (const condition of conditions) await this.#waitForDecision(condition, segment);
     }
 
-    for (const [condition, action] of this.#pendingActions) {
-      // `action.at` is the direction of the chunk to which the action applies.
-      if (action.at !== channel.direction || this.#isTerminated) continue;
+    let { data } = segment;
+    for (const [condition, { action, request }] of this.#listDueActions(segment)) {
+      // A request can be replaced only once.
+      const isRequestReplaced = data !== segment.data;
+      if (this.#isTerminated || (isRequestReplaced && action.do === 'fail')) continue;
 
       const startedAt = performance.now();
       this.#pendingActions.delete(condition);
-      if (!conditions.has(condition)) continue;
       condition.onHit?.();
 
       if (action.do === 'delay') {
         // The delay ends early if the condition is removed, because the deadline 0 is in the past.
         await this.#waitUntil(channel, () => (conditions.has(condition) ? startedAt + action.ms : 0));
+      } else if (action.do === 'fail') {
+        const injection = this.#splitter.injectError(request, action.error);
+        if ('substitute' in injection) data = injection.substitute;
+        else this.#closeAfter(this.#clientSocket, injection.finalResponse);
+      } else if (action.do === 'replace') {
+        this.#closeAfter(this.#clientSocket, this.#splitter.createStatusResponse(request, action.status));
       } else {
-        this.#breakConnection(channel, chunk, action);
+        const deliveredLength = { lose: 0, halve: Math.floor(data.length / 2), close: data.length }[
+          action.do
+        ];
+        this.#closeAfter(this.#getReceiver(channel), data.subarray(0, deliveredLength));
       }
     }
+    return data;
   }
 
-  /**
-   * Performs an action that ends the connection. Before that, the action delivers nothing, half of the chunk, the whole
-   * chunk, or an HTTP error. Forwarding cannot continue after a gap, because the stream would be garbage.
-   */
-  #breakConnection(channel: Channel, chunk: Buffer, action: ProxyAction): void {
-    if (action.do === 'halve') {
-      const firstHalf = chunk.subarray(0, Math.floor(chunk.length / 2));
-      this.#getReceiver(channel)?.write(firstHalf);
+  /** Lists the pending actions that apply to this segment. Those of removed conditions are dropped. */
+  #listDueActions(segment: Segment): readonly (readonly [LinkCondition, PendingAction])[] {
+    for (const condition of this.#pendingActions.keys()) {
+      if (!this.#dependencies.conditions.has(condition)) this.#pendingActions.delete(condition);
     }
-    if (action.do === 'close') this.#getReceiver(channel)?.write(chunk);
-    if (action.do === 'replace') this.#clientSocket.write(formatEmptyHttpResponse(action.status));
 
+    return [...this.#pendingActions].filter(([, { action, request }]) => {
+      if (action.at === 'toTarget') return segment === request;
+      if (segment.type !== 'response') return false;
+      return (
+        segment.isGuess || (segment.index === request.index && (segment.isLast || action.do !== 'close'))
+      );
+    });
+  }
+
+  /** Delivers some last data, and ends the connection. Forwarding cannot continue after a gap in the stream. */
+  #closeAfter(receiver: net.Socket | null, data: Buffer): void {
+    if (data.length > 0) receiver?.write(data);
     this.#closeGracefully();
   }
 
   /** Lets a condition choose an action for a request. The wait ends early if the condition is removed. */
-  async #waitForDecision(condition: LinkCondition, chunk: Buffer, index: number): Promise<void> {
+  async #waitForDecision(condition: LinkCondition, request: RequestSegment): Promise<void> {
     if (condition.decideAction === undefined) return;
     if (this.#pendingActions.has(condition) || this.#isTerminated) return;
 
     let isUndecided = true;
-    const request = {
-      text: chunk.toString('utf8', 0, MAX_REQUEST_TEXT_BYTES),
-      bytes: chunk.length,
-      connection: this.#connectionNumber,
-      index,
-    };
-    void condition.decideAction(request).then((action) => {
-      if (action !== null) this.#pendingActions.set(condition, action);
+    const description = { ...this.#splitter.describeRequest(request), connection: this.#connectionNumber };
+    void condition.decideAction(description).then((action) => {
+      if (action !== null) this.#pendingActions.set(condition, { action, request });
       isUndecided = false;
       this.#toServer.interruptWait();
     });
@@ -474,7 +557,7 @@ function isData(event: SocketEvent): event is Buffer {
   return typeof event !== 'string';
 }
 
-/** Estimates the memory of a queue entry. The strings `end` and `reset` count as a few bytes, which is harmless. */
+/** Estimates the memory of a queue entry. An event other than data counts as a few bytes, which is harmless. */
 function estimateEntryBytes(event: SocketEvent): number {
   return event.length + ENTRY_OVERHEAD_BYTES;
 }
@@ -485,6 +568,9 @@ function estimateEntryBytes(event: SocketEvent): number {
  * @param jitterFactor The share of the condition's jitter to apply, from -1 to 1.
  */
 function computeDelayMs(condition: LinkCondition, event: SocketEvent, jitterFactor: number): number {
+  // The data that a pause releases has already been delayed.
+  if (event === 'pause') return 0;
+
   const { latencyMs = 0, jitterMs = 0, slowCloseMs = 0 } = condition;
   const transitMs = Math.max(0, latencyMs + jitterFactor * jitterMs);
   return isData(event) ? transitMs : transitMs + slowCloseMs;
@@ -523,7 +609,8 @@ function isByteLimitReached(condition: LinkCondition, channel: Channel): boolean
   return computeBytesUntilClose(condition, channel) <= 0;
 }
 
-function formatEmptyHttpResponse(status: number): string {
-  const reasonPhrase = STATUS_CODES[status] ?? '';
-  return `HTTP/1.1 ${status} ${reasonPhrase}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`;
+/** Avoids a copy in the usual case of a single chunk. */
+function joinChunks(chunks: readonly Buffer[]): Buffer {
+  const [firstChunk] = chunks;
+  return firstChunk !== undefined && chunks.length === 1 ? firstChunk : Buffer.concat(chunks);
 }

@@ -9,13 +9,21 @@
  * The chaos lab (./remote-proxy.ts) writes commands to the program's standard input, and reads reports from its
  * standard output. Each message is one line of JSON.
  *
- * This file, ./proxy.ts and ./pipe.ts are copied into the container. At run time, they may therefore import only each
- * other and Node's built-in modules.
+ * ./program-archive.ts lists the files that are copied into the container, and that the program may therefore import.
  */
 import { once } from 'node:events';
 import net from 'node:net';
 import { createInterface } from 'node:readline';
-import type { ProxyAction, LinkCondition, ProxiedRequest, RequestPosition, Toxic } from '../../core/link.ts';
+import type {
+  ProxyAction,
+  LinkCondition,
+  ObservedWrites,
+  ProxiedRequest,
+  ResponseProgress,
+  Toxic,
+} from '../../core/link.ts';
+import type { WireProtocol } from '../../core/wire-protocol.ts';
+import { loadProtocols } from './protocols/index.ts';
 import { TcpProxy } from './proxy.ts';
 
 /** Applies a condition to the connections from some addresses to one port of the node. */
@@ -34,6 +42,10 @@ export interface ProxyRule {
   readonly asks: boolean;
   /** Whether the proxy reports each request that gets a response. Default: false. */
   readonly reportsResponses?: boolean;
+  /** Whether the proxy reports the writes that the port confirms, whichever client has sent them. Default: false. */
+  readonly reportsWrites?: boolean;
+  /** The source code of the user's protocols. Only the rule that first names a port can set them. Default: none. */
+  readonly protocolSources?: readonly string[];
 }
 
 /** A message from the lab to the program. */
@@ -59,7 +71,7 @@ interface Decision {
 }
 
 /** A message from the program to the lab. */
-export type ProxyReport = ConfigurationResult | HitReport | ResponseReport | DecisionRequest;
+export type ProxyReport = ConfigurationResult | HitReport | ResponseReport | WritesReport | DecisionRequest;
 
 /** The program sends exactly one result for each configuration. */
 interface ConfigurationResult {
@@ -77,7 +89,14 @@ interface HitReport {
 
 /** Reports that the node has responded to a request. */
 interface ResponseReport {
-  readonly respondedTo: RequestPosition;
+  readonly respondedTo: ResponseProgress;
+  /** The id of the rule that wants this report. */
+  readonly rule: string;
+}
+
+/** Reports that the node has committed writes. */
+interface WritesReport {
+  readonly committed: ObservedWrites;
   /** The id of the rule that wants this report. */
   readonly rule: string;
 }
@@ -154,12 +173,13 @@ async function updateExistingListeners(): Promise<void> {
 }
 
 async function openMissingListeners(): Promise<void> {
-  for (const { port: nodePort, listen: proxyPort } of configuration.rules) {
+  for (const { port: nodePort, listen: proxyPort, protocolSources } of configuration.rules) {
     if (listenersByNodePort.has(nodePort)) continue;
 
+    const protocols = await loadProtocols(protocolSources);
     const linksByClientAddress = new Map<string, Link>();
     const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
-      acceptConnection(socket, nodePort, linksByClientAddress),
+      acceptConnection(socket, nodePort, linksByClientAddress, protocols),
     );
     server.listen(proxyPort, '0.0.0.0');
     await once(server, 'listening');
@@ -172,6 +192,7 @@ function acceptConnection(
   socket: net.Socket,
   nodePort: number,
   linksByClientAddress: Map<string, Link>,
+  protocols: readonly WireProtocol[],
 ): void {
   // A socket has no remote address if the client has already disconnected.
   const clientAddress = socket.remoteAddress;
@@ -180,20 +201,26 @@ function acceptConnection(
     return;
   }
 
-  const link = linksByClientAddress.get(clientAddress) ?? createLink(nodePort, clientAddress);
+  const link = linksByClientAddress.get(clientAddress) ?? createLink(nodePort, clientAddress, protocols);
   linksByClientAddress.set(clientAddress, link);
   updateConditions(link, nodePort, clientAddress);
   link.proxy.accept(socket);
 }
 
-function createLink(nodePort: number, clientAddress: string): Link {
-  const proxy = new TcpProxy((clientSocket) => ({
+function createLink(nodePort: number, clientAddress: string, protocols: readonly WireProtocol[]): Link {
+  const getDestination = (clientSocket: net.Socket): net.TcpNetConnectOpts => ({
     // The proxy shares the node's namespace, so the address at which it has accepted the client is the node's address.
     host: clientSocket.localAddress,
     port: nodePort,
     localAddress: toLoopbackAddress(clientAddress),
-  }));
-  return { proxy, conditionsByRuleId: new Map() };
+  });
+  const onWrites = (committed: ObservedWrites): void => {
+    const rule = configuration.rules.find(
+      ({ port, reportsWrites }) => port === nodePort && reportsWrites === true,
+    );
+    if (rule !== undefined) sendReport({ committed, rule: rule.id });
+  };
+  return { proxy: new TcpProxy(getDestination, { protocols, onWrites }), conditionsByRuleId: new Map() };
 }
 
 /** Returns the address from which the proxy connects on behalf of a client. See `Configuration.masks`. */

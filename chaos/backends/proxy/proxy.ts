@@ -16,7 +16,8 @@
  */
 import net from 'node:net';
 import { once } from 'node:events';
-import type { LinkCondition, DataDirection, SilencedSide } from '../../core/link.ts';
+import type { LinkCondition, DataDirection, ObservedWrites, SilencedSide } from '../../core/link.ts';
+import type { WireProtocol } from '../../core/wire-protocol.ts';
 import { Pipe } from './pipe.ts';
 
 /** Counts what conditions have done to the traffic since the proxy was created. */
@@ -31,6 +32,13 @@ export interface ProxyCounts {
   readonly resets: number;
 }
 
+export interface TcpProxyOptions {
+  /** The protocols that the proxy parses. By default, it treats each chunk from a client as a request. */
+  readonly protocols?: readonly WireProtocol[];
+  /** Called for each response that confirms writes. */
+  readonly onWrites?: (observation: ObservedWrites) => void;
+}
+
 /** Collects the data that is delivered in one direction. */
 interface Recording {
   readonly direction: DataDirection;
@@ -39,6 +47,7 @@ interface Recording {
 
 export class TcpProxy {
   readonly #getDestination: (clientSocket: net.Socket) => net.TcpNetConnectOpts;
+  readonly #options: TcpProxyOptions;
   readonly #listener = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
     this.accept(socket),
   );
@@ -60,8 +69,12 @@ export class TcpProxy {
    * @param getDestination Returns the address of the server. It is called for every connection, because a restarted
    *   server may listen elsewhere. If it throws, the client's connection is reset.
    */
-  constructor(getDestination: (clientSocket: net.Socket) => net.TcpNetConnectOpts) {
+  constructor(
+    getDestination: (clientSocket: net.Socket) => net.TcpNetConnectOpts,
+    options: TcpProxyOptions = {},
+  ) {
     this.#getDestination = getDestination;
+    this.#options = options;
   }
 
   /** Starts to listen on 127.0.0.1, and returns the port. By default, the system chooses a free port. */
@@ -157,6 +170,8 @@ export class TcpProxy {
   #createPipe(clientSocket: net.Socket): Pipe {
     const pipe: Pipe = new Pipe(clientSocket, {
       conditions: this.#conditions,
+      protocols: this.#options.protocols ?? [],
+      onWrites: (observation) => this.#options.onWrites?.(observation),
       connectToServer: () =>
         net.connect({ ...this.#getDestination(clientSocket), noDelay: true, allowHalfOpen: true }),
       onDataWithheld: (byteCount) => {

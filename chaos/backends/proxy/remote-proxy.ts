@@ -3,11 +3,10 @@
  * with it. A condition, such as a delay on a link, has both data and callbacks. Only the data is sent to the program.
  * The callbacks stay in the lab, and run when the program sends a report.
  */
-import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { FaultError } from '../../core/fault.ts';
-import type { LinkCondition } from '../../core/link.ts';
+import type { LinkCondition, ObservedWrites } from '../../core/link.ts';
 import { parseJsonOrKeepText } from '../../core/util/json.ts';
 import type { ProxyCommand, ProxyReport, ProxyRule } from './proxy-program.ts';
 
@@ -19,16 +18,10 @@ import type { ProxyCommand, ProxyReport, ProxyRule } from './proxy-program.ts';
  * - `asks` is true if the lab must decide what happens to each request of a client.
  * - `reportsResponses` is true if the lab wants to know which requests get a response.
  */
-export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks' | 'reportsResponses'> {
+export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks' | 'reportsResponses' | 'reportsWrites'> {
   readonly condition: LinkCondition;
-}
-
-/** Reads the source files of the proxy program, so that they can be copied into a container. The main file is first. */
-export function readProxyProgramFiles(): readonly (readonly [name: string, source: string])[] {
-  return ['proxy-program.ts', 'proxy.ts', 'pipe.ts'].map((name) => {
-    const source = readFileSync(new URL(`./${name}`, import.meta.url), 'utf8');
-    return [name, source];
-  });
+  /** Receives the writes that the port confirms, whichever client has sent them. */
+  readonly onWrites?: (observation: ObservedWrites) => void;
 }
 
 /** The flags of Node.js for the proxy program. The small heap makes V8 free forwarded data before it piles up. */
@@ -94,6 +87,8 @@ export class RemoteProxy {
 
     if ('respondedTo' in report) this.#findCondition(report.rule)?.onResponse?.(report.respondedTo);
 
+    if ('committed' in report) this.#findRoute(report.rule)?.onWrites?.(report.committed);
+
     // The program needs a decision about a client's request. If the route is gone, the request passes.
     if ('ask' in report) {
       const decisionId = report.ask;
@@ -121,8 +116,12 @@ export class RemoteProxy {
     return [...this.#routesByFaultId.values()].flat();
   }
 
+  #findRoute(routeId: string): ProxyRoute | undefined {
+    return this.#listAllRoutes().find((route) => route.id === routeId);
+  }
+
   #findCondition(routeId: string): LinkCondition | undefined {
-    return this.#listAllRoutes().find((route) => route.id === routeId)?.condition;
+    return this.#findRoute(routeId)?.condition;
   }
 
   #sendCommand(command: ProxyCommand): void {
@@ -132,8 +131,14 @@ export class RemoteProxy {
 
 /** Converts a route to the form that the program gets. `JSON.stringify` later drops the condition's callbacks. */
 function toRule(route: ProxyRoute): ProxyRule {
-  const { condition, ...otherFields } = route;
+  const { condition, onWrites, ...otherFields } = route;
   const needsDecisions = condition.decideAction !== undefined;
   const reportsResponses = condition.onResponse !== undefined;
-  return { ...otherFields, toxic: condition, asks: needsDecisions, reportsResponses };
+  return {
+    ...otherFields,
+    toxic: condition,
+    asks: needsDecisions,
+    reportsResponses,
+    reportsWrites: onWrites !== undefined,
+  };
 }

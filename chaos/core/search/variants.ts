@@ -6,6 +6,7 @@
  * The `explore` command and the scenario `random` combine variants at random. The `sweep` command tries each variant
  * systematically at every fault point (such as a message or a service) of a recorded run.
  */
+import { SERVER_ERRORS } from '../wire-protocol.ts';
 
 /** A step as a scenario file contains it, such as `{ freeze: 'leader', for: '6s' }`. */
 export type StepFields = Readonly<Record<string, unknown>>;
@@ -63,6 +64,8 @@ export type PointKind = (typeof POINT_KINDS)[number];
  * What a sweep has observed about a fault point. A variant can require a trait, and so avoid pointless trials.
  *
  * - `response`: The message gets a response.
+ * - `complete-response`: That response also ends, unlike a stream of events.
+ * - The name of an error, such as `deadlock`: The server may return this error to the message.
  * - `http`: The message is an HTTP request to a service that the workload does not call directly.
  * - `first-replica`: The point is the first replica of its service.
  * - `dependency`: Other services, or the other replicas, connect to this service. Only the first replica has this
@@ -74,6 +77,8 @@ export type PointKind = (typeof POINT_KINDS)[number];
  */
 export const POINT_TRAITS = [
   'response',
+  'complete-response',
+  ...SERVER_ERRORS,
   'http',
   'first-replica',
   'dependency',
@@ -115,6 +120,11 @@ export interface SweepVariant extends Variant {
    * very moment. Default: 1.
    */
   readonly repetitions?: number;
+  /**
+   * Whether the fault leaves its connection open. Any damage then lasts only as long as that connection, so the trial
+   * must not be followed in its run by a fault that closes connections.
+   */
+  readonly keepsConnection?: boolean;
   /** Whether the fault cannot be undone, so that the project must not be used for another trial. */
   readonly isPermanent?: boolean;
   /**

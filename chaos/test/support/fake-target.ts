@@ -34,7 +34,7 @@ export function fakeTarget(beforeRead: () => void, fields: object = {}): TargetD
     module: 'adapter.ts',
     ...fields,
   });
-  return { ...parsed, file: 'target.yml', adapter, gate: [], extensions: [] };
+  return { ...parsed, file: 'target.yml', adapter, gate: [], extensions: [], protocolSources: [] };
 }
 
 export function fakeCluster(target: TargetDescription, log = ''): TargetCluster {

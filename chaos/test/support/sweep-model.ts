@@ -8,7 +8,10 @@ import { staysUpChecker } from '../../core/stays-up-checker.ts';
 import { CheckerCategories } from '../../explore/checker-categories.ts';
 import { BUILT_IN_FAULTS } from '../../faults/index.ts';
 import type { FaultPoint } from '../../sweep/points.ts';
-import { computeSweepVerdict, SWEEP_STATE_VERSION } from '../../sweep/state.ts';
+import { Baseline } from '../../sweep/baseline.ts';
+import { createSweepSummary } from '../../sweep/summary.ts';
+import { computeSweepVerdict } from '../../sweep/verdict.ts';
+import { SWEEP_STATE_VERSION } from '../../sweep/state.ts';
 import type { CleanRunProfile, SweepState } from '../../sweep/state.ts';
 import { formatSweepReport } from '../../sweep/sweep-report.ts';
 import { Sweep } from '../../sweep/sweep.ts';
@@ -54,7 +57,7 @@ export interface ModelSweepOptions extends Partial<SweepLoopOptions> {
 const TRIAL_MS = 1_000;
 
 export function createMessagePoint(name: string): FaultPoint {
-  return { kind: 'message', name, victim: 'db', aim: {}, traits: ['response'] };
+  return { kind: 'message', name, victim: 'db', aim: {}, traits: ['response', 'complete-response'] };
 }
 
 export function createSweepState(points = Array.from('abcde', createMessagePoint)): SweepState {
@@ -73,6 +76,7 @@ export function createSweepState(points = Array.from('abcde', createMessagePoint
 /** Runs a sweep to its end. If a run rejects, the error is returned as `error`, as the command reports it too. */
 export async function sweepModel(model: ProjectModel, options: ModelSweepOptions = {}) {
   const { state = createSweepState(), acceptedPoints = [], ...loopOptions } = options;
+  const { baseline = new Baseline(), rotatesTrials = false } = loopOptions;
   const projects = new ModelledProjects(model);
   const progressLines: string[] = [];
 
@@ -82,6 +86,8 @@ export async function sweepModel(model: ProjectModel, options: ModelSweepOptions
     categories: CATEGORIES,
     repeats: 5,
     failFast: false,
+    baseline,
+    rotatesTrials,
     jobs: 1,
     budgetMs: Infinity,
     getElapsedMs: () => projects.executedKeys.length * TRIAL_MS,
@@ -95,10 +101,24 @@ export async function sweepModel(model: ProjectModel, options: ModelSweepOptions
   const error = await sweep.run().catch((reason: unknown) => reason);
 
   const { trials, unrecordedServices, problems } = sweep;
-  const progress = { state, trials, unrecordedServices, acceptedPoints };
+  const progress = {
+    state,
+    trials,
+    unrecordedServices,
+    acceptedPoints,
+    baseline,
+    allowsPartial: rotatesTrials,
+  };
   const verdict = computeSweepVerdict(progress);
   const coverage = { ...progress, variants: VARIANTS, claimNames: [], selectedKinds: POINT_KINDS };
-  const report = { ...coverage, verdict, problems, instructionsByFinding: new Map() };
+  const origin = { shard: { index: 1, count: 1 }, durationMs: 0 };
+  const report = createSweepSummary({
+    ...coverage,
+    ...origin,
+    verdict,
+    problems,
+    instructionsByFinding: new Map(),
+  });
   return {
     sweep,
     state,

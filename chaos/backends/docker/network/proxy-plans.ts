@@ -11,7 +11,7 @@ import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, describePorts } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
 import { TEST_PROCESS } from '../../../core/link.ts';
-import type { LinkCondition, LinkConditionSelector } from '../../../core/link.ts';
+import type { LinkCondition, LinkConditionSelector, ObservedWrites } from '../../../core/link.ts';
 import { isTcp } from '../../../core/util/port.ts';
 import type { TcpProxy } from '../../proxy/proxy.ts';
 import type { ProxyRoute } from '../../proxy/remote-proxy.ts';
@@ -39,7 +39,7 @@ export interface StableEndpoint {
 }
 
 /** The part of a proxy route that depends on the client: its name, its addresses and the condition on its link. */
-type ClientRoute = Pick<ProxyRoute, 'id' | 'sources' | 'condition'>;
+type ClientRoute = Omit<ProxyRoute, 'port' | 'listen'>;
 
 /** The first port on which the proxy listens. It is below the ephemeral ports, and above the ports of most services. */
 const FIRST_PROXY_PORT = 31_000;
@@ -47,13 +47,28 @@ const FIRST_PROXY_PORT = 31_000;
 /**
  * Requires an idle proxy in front of the selected nodes. Their connections then already pass through the proxy when a
  * fault begins, and need not be reset.
+ *
+ * @param options.protocolSources The source code of the user's protocols.
+ * @param options.onWrites Receives the writes that a node has committed.
  */
-export function createIdleProxyRequirement(needsProxy: (node: NetworkNode) => boolean): RuleRequirement {
-  // A port is redirected only if it has a route. This placeholder route matches no client and has no effect.
-  const listIdleRoutes = (): readonly ClientRoute[] => [{ id: '', sources: [], condition: {} }];
+export function createIdleProxyRequirement(
+  needsProxy: (node: NetworkNode) => boolean,
+  options: {
+    readonly protocolSources: readonly string[];
+    readonly onWrites: (nodeName: string, observation: ObservedWrites) => void;
+  },
+): RuleRequirement {
+  // A port is redirected only if it has a route. This route matches no client, and only observes the traffic.
+  const createIdleRoute = (node: NetworkNode): ClientRoute => ({
+    id: '',
+    sources: [],
+    condition: {},
+    protocolSources: options.protocolSources,
+    onWrites: (observation) => options.onWrites(node.name, observation),
+  });
 
   return {
-    findBlock: (node) => (needsProxy(node) ? createProxyBlock(node, listIdleRoutes) : null),
+    findBlock: (node) => (needsProxy(node) ? createProxyBlock(node, () => [createIdleRoute(node)]) : null),
     // The proxy does not change whether a connection attempt succeeds, so there is no outcome to expect.
     findExpectedReach: () => null,
   };

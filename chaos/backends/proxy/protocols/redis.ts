@@ -1,0 +1,219 @@
+/**
+ * Parses the wire protocol of Redis (RESP2 and RESP3). A request is one command, and its response is one value.
+ *
+ * The drivers' decoders do not reveal where a value ends, so this file finds the ends itself. The table that says which
+ * commands write is that of ioredis.
+ *
+ * @see https://redis.io/docs/latest/develop/reference/protocol-spec/
+ */
+import { createHash } from 'node:crypto';
+import { exists, hasFlag } from '@ioredis/commands';
+import type {
+  ClientFrame,
+  ConnectionParser,
+  ErrorInjection,
+  ParsedRequest,
+  RequestKind,
+  ServerFrame,
+  WireProtocol,
+} from '../../../core/wire-protocol.ts';
+
+export const redis: WireProtocol = {
+  name: 'Redis',
+  recognize: (data, sender) => {
+    const text = data.toString('latin1', 0, 16);
+    if (sender !== 'client') return false;
+    if (/^\*\d+\r\n\$/.test(text)) return true;
+    return /^\*\d{0,10}\r?\n?$/.test(text) ? null : false;
+  },
+  createParser: () => new RedisParser(),
+};
+
+/** The types whose header gives the length of a string. */
+const STRING_TYPES = '$!=';
+/** The types that consist of their header alone. */
+const LINE_TYPES = '+-:_#,(';
+/** For each type that contains other values, the number of values for each counted element. */
+const VALUES_PER_ELEMENT: Readonly<Record<string, number>> = { '*': 1, '~': 1, '>': 1, '%': 2 };
+const PUSH_TYPE = '>';
+/** A command's name, a channel and the kind of a notification are all among the first few elements of a value. */
+const MAX_KEPT_ELEMENTS = 3;
+
+/** The commands whose first argument is a further part of their name. */
+const CONTAINER_COMMANDS = new Set(
+  'acl client cluster command config function memory object pubsub script sentinel xgroup xinfo'.split(' '),
+);
+const SCRIPT_COMMANDS = new Set(['eval', 'evalsha', 'fcall']);
+const HANDSHAKE_COMMANDS = new Set(['auth', 'hello']);
+/** These commands end a transaction, or are valid in any state, so the proxy does not make them fail. */
+const TRANSACTION_COMMANDS = new Set(['multi', 'exec', 'discard', 'watch', 'unwatch', 'quit', 'reset']);
+/** After these commands, the responses no longer correspond to the requests. */
+const STREAMING_COMMANDS = new Set(['MONITOR', 'PSYNC', 'SYNC', 'CLIENT REPLY']);
+const SUBSCRIPTION_PATTERN = /^[ps]?(un)?subscribe$/;
+const MESSAGE_PATTERN = /^[ps]?message$/;
+/** Scripts are told apart by this many digits of their SHA-1 hash, which is also how Redis identifies them. */
+const SCRIPT_HASH_DIGITS = 6;
+
+const ERRORS = {
+  'read-only': "READONLY You can't write against a read only replica.",
+  loading: 'LOADING Redis is loading the dataset in memory',
+  'too-many-connections': 'ERR max number of clients reached',
+};
+/** The server refuses this command. Like the injected errors, that makes the EXEC of an open transaction fail. */
+const UNKNOWN_COMMAND = Buffer.from('*1\r\n$15\r\nchaos-lab-error\r\n');
+
+interface Value {
+  readonly length: number;
+  /** The first few strings and numbers in the value. */
+  readonly elements: readonly Buffer[];
+  readonly lastElement: Buffer | undefined;
+  /** The number of elements in the outermost array. */
+  readonly count: number;
+}
+
+/** A request whose response has not ended yet. */
+interface Exchange {
+  readonly request: ParsedRequest;
+  readonly command: string;
+  /** The channel that a command such as SUBSCRIBE names last. The server confirms each channel separately. */
+  readonly lastChannel: string | null;
+}
+
+class RedisParser implements ConnectionParser {
+  readonly #exchanges: Exchange[] = [];
+  #isFirstRequest = true;
+  /** In RESP2, a published message is an ordinary array, which only a subscriber can receive. */
+  #isSubscribed = false;
+
+  parseClientData(data: Buffer): ClientFrame | null {
+    if (data.toString('latin1', 0, 1) !== '*') throw new SyntaxError('a command is not an array');
+    const value = scanValue(data);
+    if (value === null) return null;
+
+    // The server does not respond to an empty array.
+    const { length, elements, lastElement, count } = value;
+    const [commandElement, firstArgument = Buffer.alloc(0)] = elements;
+    if (commandElement === undefined) return { length };
+
+    const command = commandElement.toString('latin1').toLowerCase();
+    const name = nameCommand(command, firstArgument);
+    if (STREAMING_COMMANDS.has(name)) return { length, endsProtocol: true };
+
+    const kind = classifyCommand(command);
+    const request = { name, kind, errors: this.#listErrors(command, kind) };
+    const namesChannels = SUBSCRIPTION_PATTERN.test(command) && count > 1;
+    this.#exchanges.push({ request, command, lastChannel: namesChannels ? String(lastElement) : null });
+    this.#isFirstRequest = false;
+    return { length, request };
+  }
+
+  parseServerData(data: Buffer): ServerFrame | null {
+    const value = scanValue(data);
+    if (value === null) return null;
+
+    const { length, elements, count } = value;
+    const [exchange] = this.#exchanges;
+    const isPush = data.toString('latin1', 0, 1) === PUSH_TYPE;
+    const mayBeNotification =
+      isPush || this.#isSubscribed || SUBSCRIPTION_PATTERN.test(exchange?.command ?? '');
+    const notificationKind = mayBeNotification && count > 1 ? String(elements[0]) : '';
+
+    let isLast = true;
+    if (SUBSCRIPTION_PATTERN.test(notificationKind)) {
+      const [, channel, subscriptionCount] = elements.map(String);
+      this.#isSubscribed = !isPush && subscriptionCount !== '0';
+      if (exchange?.command !== notificationKind) return { length };
+      isLast = exchange.lastChannel === null || exchange.lastChannel === channel;
+    } else if (exchange === undefined || isPush || MESSAGE_PATTERN.test(notificationKind)) {
+      return { length };
+    }
+
+    if (isLast) this.#exchanges.shift();
+    return { length, request: exchange.request, isLast };
+  }
+
+  #listErrors(command: string, kind: RequestKind): NonNullable<ParsedRequest['errors']> {
+    const createInjector = (error: keyof typeof ERRORS) => (): ErrorInjection => ({
+      substitute: UNKNOWN_COMMAND,
+      createResponse: () => formatError(error),
+    });
+    const refuseConnection = (): ErrorInjection => ({ finalResponse: formatError('too-many-connections') });
+
+    const isDataCommand = (kind === 'read' || kind === 'write') && !TRANSACTION_COMMANDS.has(command);
+    return {
+      ...(this.#isFirstRequest ? { 'too-many-connections': refuseConnection } : {}),
+      ...(isDataCommand ? { loading: createInjector('loading') } : {}),
+      ...(isDataCommand && kind === 'write' ? { 'read-only': createInjector('read-only') } : {}),
+    };
+  }
+}
+
+function nameCommand(command: string, firstArgument: Buffer): string {
+  // A script has the same name whether the client sends its text or its hash.
+  if (command === 'eval' || command === 'evalsha') {
+    const hash =
+      command === 'eval' ? createHash('sha1').update(firstArgument).digest('hex') : String(firstArgument);
+    return `EVAL ${hash.slice(0, SCRIPT_HASH_DIGITS).toLowerCase()}`;
+  }
+
+  const words = CONTAINER_COMMANDS.has(command) ? [command, String(firstArgument)] : [command];
+  const isWord = (text: string): boolean => /^[a-z][\w.-]{0,39}$/i.test(text);
+  return isWord(command) ? words.filter(isWord).join(' ').toUpperCase() : 'unknown command';
+}
+
+function classifyCommand(command: string): RequestKind {
+  if (HANDSHAKE_COMMANDS.has(command)) return 'handshake';
+  if (SCRIPT_COMMANDS.has(command) || command === 'exec') return 'write';
+  if (!exists(command)) return 'other';
+  if (hasFlag(command, 'write')) return 'write';
+  return hasFlag(command, 'readonly') ? 'read' : 'other';
+}
+
+/** Finds the end of the first value in the data. Returns null if that value is incomplete. */
+function scanValue(data: Buffer): Value | null {
+  const elements: Buffer[] = [];
+  let lastElement: Buffer | undefined;
+  let count = 0;
+  let offset = 0;
+
+  for (let remainingValueCount = 1; remainingValueCount > 0; remainingValueCount -= 1) {
+    const lineEnd = data.indexOf('\r\n', offset);
+    if (lineEnd === -1) return null;
+
+    const type = data.toString('latin1', offset, offset + 1);
+    const line = data.subarray(offset + 1, lineEnd);
+    const isOutermost = offset === 0;
+    offset = lineEnd + 2;
+
+    const valuesPerElement = VALUES_PER_ELEMENT[type];
+    if (valuesPerElement !== undefined) {
+      const elementCount = Math.max(0, parseSize(line));
+      if (isOutermost) count = elementCount;
+      remainingValueCount += valuesPerElement * elementCount;
+      continue;
+    }
+
+    lastElement = line;
+    if (STRING_TYPES.includes(type) && parseSize(line) >= 0) {
+      const end = offset + parseSize(line);
+      lastElement = data.subarray(offset, end);
+      offset = end + 2;
+      if (offset > data.length) return null;
+    } else if (!STRING_TYPES.includes(type) && !LINE_TYPES.includes(type)) {
+      throw new SyntaxError('a value has an unknown type');
+    }
+    if (elements.length < MAX_KEPT_ELEMENTS) elements.push(lastElement);
+  }
+  return { length: offset, elements, lastElement, count };
+}
+
+/** The size -1 stands for null. */
+function parseSize(line: Buffer): number {
+  const text = line.toString('latin1');
+  if (!/^(-1|\d{1,10})$/.test(text)) throw new SyntaxError('a size is not a number');
+  return Number(text);
+}
+
+function formatError(error: keyof typeof ERRORS): Buffer {
+  return Buffer.from(`-${ERRORS[error]}\r\n`);
+}

@@ -1,0 +1,61 @@
+import fc from 'fast-check';
+import { parseSql } from './sql.ts';
+
+it.each([
+  ['insert into public."orders" (a) values ($1)', 'INSERT INTO orders', 'write', 'insert'],
+  [
+    "/* from x */ INSERT INTO t VALUES ('do update') ON CONFLICT DO NOTHING",
+    'INSERT INTO t',
+    'write',
+    'insert',
+  ],
+  ['insert into t values (1) on conflict (a) do update set b = 2', 'INSERT INTO t', 'write', null],
+  ['with old as (select 1 from a for update) update only jobs set b = 1', 'UPDATE jobs', 'write', null],
+  ['with gone as (delete from jobs returning *) select * from gone', 'DELETE FROM jobs', 'write', 'remove'],
+  ["with a as (select (replace(b, 'c', 'd')) from e) select * from a", 'SELECT FROM e', 'read', null],
+  ['select extract(epoch from created), a is distinct from b from users', 'SELECT FROM users', 'read', null],
+  [
+    'select count(*) from (select 1 from jobs for update skip locked) x',
+    'SELECT FROM jobs FOR UPDATE',
+    'read',
+    null,
+  ],
+  ['select pg_advisory_lock(17)', 'SELECT pg_advisory_lock()', 'read', null],
+  ['create temp table if not exists import_20270105 (a int)', 'CREATE TABLE import_*', 'write', 'remove'],
+  ['start transaction read only', 'BEGIN', 'begin', null],
+  ['savepoint sp_17', 'SAVEPOINT', 'other', null],
+])('names the PostgreSQL statement %s', (text, name, type, effect) => {
+  expect(parseSql(text, 'postgresql')).toMatchObject([{ name, type, effect }]);
+});
+
+it.each([
+  ['INSERT IGNORE INTO `wp_posts` VALUES ("a\\"; drop")', 'INSERT INTO wp_posts', 'insert'],
+  ['insert t values (1) on duplicate key update a = 2 # ; select', 'INSERT INTO t', null],
+  ['replace into t values (1)', 'REPLACE INTO t', null],
+])('names the MySQL statement %s', (text, name, effect) => {
+  expect(parseSql(text, 'mysql')).toMatchObject([{ name, effect }]);
+});
+
+it('splits statements only at a semicolon outside literals and comments', () => {
+  const statements = parseSql("begin; select ';', $x$ ; $x$, E'\\';' -- ;\n from a;; commit;", 'postgresql');
+
+  expect(statements.map(({ name }) => name)).toEqual(['BEGIN', 'SELECT FROM a', 'COMMIT']);
+});
+
+it.each(['postgresql', 'mysql'] as const)('puts no value into a name or an example, in %s', (dialect) => {
+  const quote = (value: string): string =>
+    `'${(dialect === 'mysql' ? value.replaceAll('\\', '\\\\') : value).replaceAll("'", "''")}'`;
+
+  fc.assert(
+    fc.property(fc.string(), fc.nat(), (value, number) => {
+      const statements = parseSql(
+        `update users set password = ${quote(value)} where id = ${number}`,
+        dialect,
+      );
+
+      expect(statements).toMatchObject([
+        { name: 'UPDATE users', example: 'update users set password = ? where id = ?' },
+      ]);
+    }),
+  );
+});

@@ -1,0 +1,349 @@
+/**
+ * Names and classifies SQL statements, and follows which writes a transaction commits. The protocols of PostgreSQL and
+ * MySQL share this code.
+ *
+ * A name needs only a statement's verb and its first table, and must exist for every dialect and extension. This file
+ * therefore looks at tokens, and does not use a grammar, which would reject the statements that it does not know.
+ */
+import { createHash } from 'node:crypto';
+import type { CommittedWrite, ParsedRequest } from '../../../core/wire-protocol.ts';
+
+export type SqlDialect = 'postgresql' | 'mysql';
+
+export interface SqlStatement {
+  /** Such as `INSERT INTO orders`. */
+  readonly name: string;
+  readonly type: 'write' | 'read' | 'begin' | 'commit' | 'rollback' | 'other';
+  /** The table that the name contains, or '' if there is none. */
+  readonly table: string;
+  /** What the statement does to the rows of `table`. It is null for an update, an upsert and a read. */
+  readonly effect: 'insert' | 'remove' | null;
+  /** The beginning of the statement, with a `?` for each literal. */
+  readonly example: string;
+}
+
+/** A statement that a request executes, together with a hash of its text and its parameters. */
+export interface SqlExecution {
+  readonly statement: SqlStatement;
+  readonly fingerprint: string;
+}
+
+interface Token {
+  /** The text of a keyword or a name without its quotes, a punctuation mark, or `?` for a literal or a parameter. */
+  readonly text: string;
+  /** The text in capitals if the token is an unquoted word, and otherwise ''. */
+  readonly keyword: string;
+  readonly isName: boolean;
+  /** The number of open parentheses. */
+  readonly depth: number;
+  readonly followsSpace: boolean;
+}
+
+/** Each pattern matches one token. An unterminated comment or literal extends to the end of the text. */
+const TOKEN_PATTERNS: Readonly<Record<SqlDialect, RegExp>> = {
+  postgresql: createTokenPattern({
+    comment: /--.*/,
+    // These are a string with escapes, a plain string, a string between two dollar tags, and a parameter.
+    literals: [
+      /[eE]'[^'\\]*(?:(?:\\[^]|'')[^'\\]*)*'?/,
+      /'[^']*(?:''[^']*)*'?/,
+      /(?<tag>\$(?:[A-Za-z_]\w*)?\$)[^]*?(?:\k<tag>|$)/,
+      /\$\d+/,
+    ],
+    quotedName: /"[^"]*"?/,
+  }),
+  mysql: createTokenPattern({
+    comment: /(?:-- |#).*/,
+    literals: [/'[^'\\]*(?:(?:\\[^]|'')[^'\\]*)*'?/, /"[^"\\]*(?:\\[^][^"\\]*)*"?/],
+    quotedName: /`[^`]*`?/,
+  }),
+};
+
+/** The verbs that change rows, each with the beginning of its statement's name. */
+const WRITE_PREFIXES = new Map([
+  ['INSERT', 'INSERT INTO'],
+  ['REPLACE', 'REPLACE INTO'],
+  ['MERGE', 'MERGE INTO'],
+  ['UPDATE', 'UPDATE'],
+  ['DELETE', 'DELETE FROM'],
+  ['TRUNCATE', 'TRUNCATE'],
+]);
+const SCHEMA_VERBS = new Set(['CREATE', 'ALTER', 'DROP']);
+const SCHEMA_OBJECTS = new Set(
+  'TABLE INDEX VIEW SEQUENCE SCHEMA DATABASE TYPE FUNCTION PROCEDURE TRIGGER EXTENSION'.split(' '),
+);
+/** The keywords that may stand between a verb and its table. */
+const TABLE_MODIFIERS = new Set(
+  'INTO FROM TABLE ONLY IGNORE LOW_PRIORITY HIGH_PRIORITY DELAYED QUICK IF NOT EXISTS CONCURRENTLY'.split(
+    ' ',
+  ),
+);
+const TYPES_BY_VERB = new Map<string, SqlStatement['type']>([
+  ['BEGIN', 'begin'],
+  ['START', 'begin'],
+  ['COMMIT', 'commit'],
+  ['END', 'commit'],
+  ['ROLLBACK', 'rollback'],
+  ['ABORT', 'rollback'],
+]);
+const MAX_EXAMPLE_CHARS = 300;
+const MAX_TABLE_NAME_CHARS = 100;
+/** A transaction's further writes are not compared, so that a bulk load cannot fill the proxy's memory. */
+const MAX_WRITES_PER_TRANSACTION = 1_000;
+
+/** Splits a text at its semicolons, and describes each statement. */
+export function parseSql(text: string, dialect: SqlDialect): readonly SqlStatement[] {
+  const tokensByStatement: Token[][] = [[]];
+  for (const token of tokenize(text, dialect)) {
+    if (token.text === ';' && !token.isName) tokensByStatement.push([]);
+    else tokensByStatement.at(-1)?.push(token);
+  }
+
+  return tokensByStatement
+    .filter((tokens) => tokens.length > 0)
+    .map((tokens) => ({ ...classifyStatement(tokens), example: formatExample(tokens) }));
+}
+
+/** Pairs each statement with a hash of `sources`, which are the text and the parameters of the statements. */
+export function createExecutions(
+  statements: readonly SqlStatement[],
+  ...sources: readonly (string | Buffer)[]
+): readonly SqlExecution[] {
+  if (statements.every(({ effect }) => effect === null))
+    return statements.map((statement) => ({ statement, fingerprint: '' }));
+
+  const hash = createHash('sha256');
+  for (const source of sources) hash.update(source);
+  const digest = hash.digest('base64');
+  return statements.map((statement, index) => ({ statement, fingerprint: `${digest} ${index}` }));
+}
+
+/** Names the requests of one connection. */
+export class SqlRequestNamer {
+  /** The name of the first write since the latest beginning or end of a transaction. */
+  #firstWriteName: string | null = null;
+
+  /**
+   * Names a request after its most important statement. A commit is named after its transaction's first write, so that
+   * a fault can select the commit of one particular kind of transaction.
+   *
+   * @returns Null if the request has no statement.
+   */
+  describeRequest(
+    statements: readonly SqlStatement[],
+  ): Pick<ParsedRequest, 'name' | 'kind' | 'example'> | null {
+    const earlierWriteName = this.#firstWriteName;
+    for (const { type, name } of statements) {
+      if (type === 'write') this.#firstWriteName ??= name;
+      else if (type !== 'read' && type !== 'other') this.#firstWriteName = null;
+    }
+
+    const findByType = (type: SqlStatement['type']) =>
+      statements.find((statement) => statement.type === type);
+    const statement = findByType('write') ?? findByType('commit') ?? findByType('read') ?? statements[0];
+    if (statement === undefined) return null;
+
+    const { name, type, example } = statement;
+    if (type === 'commit' && earlierWriteName !== null)
+      return { name: `${name} after ${earlierWriteName}`, kind: 'write' };
+    return { name, kind: type === 'write' || type === 'read' ? type : 'other', example };
+  }
+}
+
+/** Collects the writes of one connection until the server has committed them. */
+export class TransactionWrites {
+  #pendingWrites: CommittedWrite[] = [];
+
+  /** Notes a statement that the server has executed without an error. */
+  add({ statement, fingerprint }: SqlExecution, { hasAddedRows }: { readonly hasAddedRows: boolean }): void {
+    const { effect, name, table } = statement;
+    if (effect === null || (effect === 'insert' && !hasAddedRows)) return;
+    if (this.#pendingWrites.length >= MAX_WRITES_PER_TRANSACTION) return;
+    this.#pendingWrites.push({ effect, name, collection: table, fingerprint });
+  }
+
+  /**
+   * Forgets the inserts after an error or a rollback. Some of them may survive, thanks to a savepoint, but ignoring an
+   * insert can only hide a duplicate. The removals are kept, because ignoring one could invent a duplicate.
+   */
+  discardInserts(): void {
+    this.#pendingWrites = this.#pendingWrites.filter(({ effect }) => effect !== 'insert');
+  }
+
+  /** Returns the writes of the transaction that has just been committed. */
+  commit(): readonly CommittedWrite[] {
+    return this.#pendingWrites.splice(0);
+  }
+}
+
+/** Remembers the statements that a connection has prepared. The oldest are forgotten if there are too many. */
+export class PreparedStatements<Key> {
+  static readonly #MAX_COUNT = 2_000;
+  readonly #entries = new Map<Key, { readonly text: string; readonly statements: readonly SqlStatement[] }>();
+
+  set(key: Key, text: string, statements: readonly SqlStatement[]): void {
+    this.#entries.delete(key);
+    this.#entries.set(key, { text, statements });
+
+    const [oldestKey] = this.#entries.keys();
+    if (oldestKey !== undefined && this.#entries.size > PreparedStatements.#MAX_COUNT) this.delete(oldestKey);
+  }
+
+  /** An unknown key, such as that of a statement which SQL's own PREPARE has created, gets the name `EXECUTE`. */
+  get(key: Key): { readonly text: string; readonly statements: readonly SqlStatement[] } {
+    return this.#entries.get(key) ?? { text: '', statements: parseSql('EXECUTE', 'mysql') };
+  }
+
+  delete(key: Key): void {
+    this.#entries.delete(key);
+  }
+}
+
+function createTokenPattern(patterns: {
+  readonly comment: RegExp;
+  readonly literals: readonly RegExp[];
+  readonly quotedName: RegExp;
+}): RegExp {
+  const { comment, literals, quotedName } = patterns;
+  const alternatives = [
+    String.raw`(?<space>\s+|/\*[^]*?(?:\*/|$)|${comment.source})`,
+    String.raw`(?<literal>${literals.map(({ source }) => source).join('|')}|\d[\w.]*)`,
+    `(?<quotedName>${quotedName.source})`,
+    String.raw`(?<word>[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*)`,
+    '[^]',
+  ];
+  return new RegExp(alternatives.join('|'), 'g');
+}
+
+function* tokenize(text: string, dialect: SqlDialect): Generator<Token> {
+  let depth = 0;
+  let followsSpace = false;
+
+  for (const match of text.matchAll(TOKEN_PATTERNS[dialect])) {
+    const { space, literal, quotedName, word } = match.groups ?? {};
+    if (space !== undefined) {
+      followsSpace = true;
+      continue;
+    }
+
+    if (match[0] === ')') depth -= 1;
+    const name = word ?? quotedName?.slice(1, -1);
+    const tokenText = literal === undefined ? (name ?? match[0]) : '?';
+    yield {
+      text: tokenText,
+      keyword: word?.toUpperCase() ?? '',
+      isName: name !== undefined,
+      depth,
+      followsSpace,
+    };
+    if (match[0] === '(') depth += 1;
+    followsSpace = false;
+  }
+}
+
+function classifyStatement(tokens: readonly Token[]): Omit<SqlStatement, 'example'> {
+  const verbIndex = findVerbIndex(tokens);
+  const verb = tokens[verbIndex]?.keyword ?? 'SQL';
+  const laterTokens = tokens.slice(verbIndex + 1);
+
+  const writePrefix = WRITE_PREFIXES.get(verb);
+  if (writePrefix !== undefined) {
+    const table = readTableName(laterTokens);
+    return {
+      name: joinWords(writePrefix, table),
+      type: 'write',
+      table,
+      effect: findRowEffect(verb, laterTokens),
+    };
+  }
+
+  if (SCHEMA_VERBS.has(verb)) {
+    const objectIndex = laterTokens.findIndex(({ keyword }) => SCHEMA_OBJECTS.has(keyword));
+    const object = laterTokens[objectIndex]?.keyword ?? '';
+    const table = object === 'TABLE' ? readTableName(laterTokens.slice(objectIndex)) : '';
+    // A table that is created again, such as a temporary table, has lost its rows.
+    return {
+      name: joinWords(verb, object, table),
+      type: 'write',
+      table,
+      effect: table === '' ? null : 'remove',
+    };
+  }
+
+  const noRows = { table: '', effect: null };
+  if (verb === 'SELECT') return { ...noRows, name: nameQuery(tokens), type: 'read' };
+  if (verb === 'CALL') return { ...noRows, name: joinWords(verb, readTableName(laterTokens)), type: 'write' };
+
+  const type = TYPES_BY_VERB.get(verb) ?? 'other';
+  return { ...noRows, name: type === 'other' ? verb : type.toUpperCase(), type };
+}
+
+/** Finds the keyword that says what a statement does. After WITH, that is the first write, or else a SELECT. */
+function findVerbIndex(tokens: readonly Token[]): number {
+  const firstIndex = tokens.findIndex(({ keyword }) => keyword !== '');
+  if (tokens[firstIndex]?.keyword !== 'WITH') return firstIndex;
+
+  // A verb follows a parenthesis. This excludes FOR UPDATE, and the function REPLACE is excluded by its own
+  // parenthesis.
+  const writeIndex = tokens.findIndex(
+    ({ keyword }, index) =>
+      WRITE_PREFIXES.has(keyword) &&
+      /^[()]$/.test(tokens[index - 1]?.text ?? '') &&
+      tokens[index + 1]?.text !== '(',
+  );
+  return writeIndex === -1 ? tokens.findIndex(({ keyword }) => keyword === 'SELECT') : writeIndex;
+}
+
+/** Names a SELECT after its first table, or else after the function that it calls. */
+function nameQuery(tokens: readonly Token[]): string {
+  const isLocking = includesKeywords(tokens, 'FOR', 'UPDATE');
+  // A FROM also occurs in functions such as EXTRACT. It names a table only at a depth at which there is a SELECT.
+  const queryDepths = new Set<number>();
+
+  for (const [index, { keyword, depth }] of tokens.entries()) {
+    if (keyword === 'SELECT') queryDepths.add(depth);
+    if (keyword !== 'FROM' || !queryDepths.has(depth) || tokens[index - 1]?.keyword === 'DISTINCT') continue;
+
+    const table = readTableName(tokens.slice(index + 1));
+    if (table !== '') return joinWords('SELECT FROM', table, isLocking ? 'FOR UPDATE' : '');
+  }
+
+  const callIndex = tokens.findIndex(
+    ({ isName }, index) => index > 0 && isName && tokens[index + 1]?.text === '(',
+  );
+  return callIndex === -1 ? 'SELECT' : `SELECT ${tokens[callIndex]?.text}()`;
+}
+
+/** Reads a table's name without its schema. Long numbers, as in the names of temporary tables, become `*`. */
+function readTableName(tokens: readonly Token[]): string {
+  let index = tokens.findIndex(({ keyword }) => !TABLE_MODIFIERS.has(keyword));
+  while (tokens[index + 1]?.text === '.') index += 2;
+
+  const token = tokens[index];
+  if (token?.isName !== true) return '';
+  return token.text
+    .replaceAll(/[\da-f]{8,}|\d{3,}/gi, (part) => (/\d/.test(part) ? '*' : part))
+    .slice(0, MAX_TABLE_NAME_CHARS);
+}
+
+function findRowEffect(verb: string, tokens: readonly Token[]): SqlStatement['effect'] {
+  if (verb === 'DELETE' || verb === 'TRUNCATE') return 'remove';
+
+  const isUpsert = includesKeywords(tokens, 'DO', 'UPDATE') || includesKeywords(tokens, 'KEY', 'UPDATE');
+  return verb === 'INSERT' && !isUpsert ? 'insert' : null;
+}
+
+function includesKeywords(tokens: readonly Token[], first: string, second: string): boolean {
+  return tokens.some(({ keyword }, index) => keyword === first && tokens[index + 1]?.keyword === second);
+}
+
+function formatExample(tokens: readonly Token[]): string {
+  const texts = tokens
+    .slice(0, MAX_EXAMPLE_CHARS)
+    .map(({ text, followsSpace }) => (followsSpace ? ` ${text}` : text));
+  return texts.join('').trim().slice(0, MAX_EXAMPLE_CHARS);
+}
+
+function joinWords(...words: readonly string[]): string {
+  return words.filter((word) => word !== '').join(' ');
+}

@@ -1,0 +1,111 @@
+/**
+ * Defines how the lab's proxy understands a wire protocol, such as that of PostgreSQL. A protocol recognises its
+ * connections, splits them into requests and responses, names each request, and creates error responses.
+ *
+ * The built-in protocols are in ../backends/proxy/protocols. A target file adds further ones with `protocols`.
+ *
+ * @see docs/reference/protocols.md
+ */
+
+/** The errors with which the lab can make a server refuse a request. */
+export const SERVER_ERRORS = [
+  'deadlock',
+  'serialization-failure',
+  'cancelled',
+  'read-only',
+  'loading',
+  'too-many-connections',
+] as const;
+export type ServerError = (typeof SERVER_ERRORS)[number];
+
+export interface WireProtocol {
+  /** The name of the protocol, such as `PostgreSQL`. */
+  readonly name: string;
+  /**
+   * Decides whether a connection uses this protocol.
+   *
+   * @param data The first bytes of the connection, which all come from `sender`.
+   * @returns Null if more bytes are needed for a decision.
+   */
+  recognize(data: Buffer, sender: 'client' | 'server'): boolean | null;
+  /** Creates the parser of one connection. The parser gets the connection's data from its first byte on. */
+  createParser(): ConnectionParser;
+}
+
+/**
+ * Parses both directions of one connection. Each method gets the unparsed bytes of its direction, and returns the first
+ * frame in them. A method returns null, without changing its state, if it needs more bytes. It must not change `data`.
+ *
+ * If a method throws, the proxy forwards the rest of the connection without parsing it.
+ */
+export interface ConnectionParser {
+  parseClientData(data: Buffer): ClientFrame | null;
+  parseServerData(data: Buffer): ServerFrame | null;
+}
+
+/** A run of bytes that the proxy treats as a unit. */
+export interface Frame {
+  /** The number of bytes. It may exceed the available data if the parser does not need to see the rest. */
+  readonly length: number;
+  /** Whether the connection continues in another protocol after this frame, such as TLS. Default: false. */
+  readonly endsProtocol?: boolean;
+}
+
+export interface ClientFrame extends Frame {
+  /** The request that this frame begins. Faults do not select a frame without a request, such as a goodbye. */
+  readonly request?: ParsedRequest;
+}
+
+export interface ServerFrame extends Frame {
+  /** The request to whose response this frame belongs. It is absent for a greeting or a notification. */
+  readonly request?: ParsedRequest;
+  /** Whether this frame ends the response. Default: false. */
+  readonly isLast?: boolean;
+  /** The writes that the server confirms as committed with this frame. Default: none. */
+  readonly writes?: readonly CommittedWrite[];
+}
+
+/** A `handshake` is a request that clients send mainly on a new connection, such as a login. */
+export type RequestKind = 'write' | 'read' | 'handshake' | 'other';
+
+export interface ParsedRequest {
+  /** A name without values or secrets, which is the same for all requests of a type, such as `INSERT INTO orders`. */
+  readonly name: string;
+  readonly kind: RequestKind;
+  /** A longer description for reports, also without values, such as the statement with a `?` for each literal. */
+  readonly example?: string;
+  /** Text that the request refers to but does not contain, such as a prepared statement. `match` searches it too. */
+  readonly impliedText?: string;
+  /** The errors that a real server could return to this request, each with the function that injects it. */
+  readonly errors?: Readonly<Partial<Record<ServerError, () => ErrorInjection>>>;
+  /** For an HTTP request, creates a response with this status. The proxy closes the connection after that response. */
+  readonly createStatusResponse?: (status: number) => Buffer;
+}
+
+/**
+ * How the proxy makes a request fail. The request itself never reaches the server, so it has no effect.
+ *
+ * - With `finalResponse`, the client receives those bytes, and the connection is closed.
+ * - With `substitute`, the server receives that request instead. The substitute must put the session into the state
+ *   that the real error would cause, and must get exactly one response. The client receives the result of
+ *   `createResponse` in place of that response, so the order of pipelined responses is kept.
+ */
+export type ErrorInjection =
+  | { readonly finalResponse: Buffer }
+  | { readonly substitute: Buffer; readonly createResponse: (lastFrame: Buffer) => Buffer };
+
+/** A write that the server has committed. The lab compares these writes to find duplicates. */
+export interface CommittedWrite {
+  /**
+   * - `insert`: The write has added a row, and would add another one if it were repeated.
+   * - `remove`: The write has removed rows, so that repeating an earlier insert does not cause a duplicate.
+   * - `post`: The write is an HTTP POST without an idempotency key, whose effect the proxy cannot know.
+   */
+  readonly effect: 'insert' | 'remove' | 'post';
+  /** The name of the statement or the request. */
+  readonly name: string;
+  /** The table or the route that the write has changed. */
+  readonly collection: string;
+  /** A hash of the write, including its values. */
+  readonly fingerprint: string;
+}

@@ -1,0 +1,198 @@
+/**
+ * Puts the lab's parsing proxy between a real client and a real server. A relay on each side of that proxy records the
+ * bytes that go in and come out, and can split them.
+ */
+import { once } from 'node:events';
+import net from 'node:net';
+import { setImmediate as waitForNextTurn } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import fc from 'fast-check';
+import { MessageSplitter } from '../../backends/proxy/message-splitter.ts';
+import { loadProtocols } from '../../backends/proxy/protocols/index.ts';
+import { TcpProxy } from '../../backends/proxy/proxy.ts';
+import { parseSpec } from '../../core/fault-kind.ts';
+import type { DataDirection, ObservedWrites, ProxiedRequest } from '../../core/link.ts';
+import { poll } from '../../core/util/poll.ts';
+import type { WireProtocol } from '../../core/wire-protocol.ts';
+import { BUILT_IN_FAULTS } from '../../faults/index.ts';
+import { createLinkConditionSelector } from '../../faults/link.ts';
+import { volume } from './volume.ts';
+
+/** The chunks of one connection, in the order of their arrival. */
+export type Transcript = readonly (readonly [DataDirection, Buffer])[];
+
+export interface ParsingLinkOptions {
+  /** Whether the parsing proxy receives each byte separately. Default: false. */
+  readonly splitsBytes?: boolean;
+  /** Default: the built-in protocols. */
+  readonly protocols?: readonly WireProtocol[];
+}
+
+export const HOST = '127.0.0.1';
+const DIRECTIONS = ['toTarget', 'toDialler'] as const;
+
+export class ParsingLink {
+  /** The requests that the proxy has found, each with whether its response has ended. */
+  readonly requests: (ProxiedRequest & { isComplete: boolean })[] = [];
+  readonly observedWrites: ObservedWrites[] = [];
+  /** What the client and the server have sent. */
+  readonly sent: [DataDirection, Buffer][] = [];
+  /** The port to which the client connects. */
+  port = 0;
+  readonly #received: [DataDirection, Buffer][] = [];
+  readonly #cleanUps: (() => unknown)[] = [];
+  readonly #proxy: TcpProxy;
+  #serverRelayPort = 0;
+
+  private constructor(protocols: readonly WireProtocol[]) {
+    const onWrites = (observation: ObservedWrites): number => this.observedWrites.push(observation);
+    this.#proxy = new TcpProxy(() => ({ host: HOST, port: this.#serverRelayPort }), { protocols, onWrites });
+    this.#proxy.impose({
+      decideAction: async (request) => {
+        this.requests.push({ ...request, isComplete: false });
+        return null;
+      },
+      onResponse: ({ connection, index, isComplete }) => {
+        const request = this.requests.find(
+          (other) => other.connection === connection && other.index === index,
+        );
+        if (request !== undefined) request.isComplete = isComplete;
+      },
+    });
+  }
+
+  static async open(serverPort: number, options: ParsingLinkOptions = {}): Promise<ParsingLink> {
+    const { splitsBytes = false, protocols = await loadProtocols() } = options;
+    const link = new ParsingLink(protocols);
+    link.#serverRelayPort = await link.#openRelay(serverPort, 'toDialler', splitsBytes);
+    link.port = await link.#openRelay(await link.#proxy.listen(), 'toTarget', splitsBytes);
+    return link;
+  }
+
+  /** The names of the requests. A request that no protocol has parsed is called `unparsed`. */
+  get names(): readonly string[] {
+    return this.requests.map(({ message }) => message?.name ?? 'unparsed');
+  }
+
+  /** Injects the fault of a `link` step with these options. */
+  inject(fields: object): void {
+    const spec = parseSpec(BUILT_IN_FAULTS, { kind: 'link', nodes: ['db'], ...fields });
+    this.#proxy.impose(
+      createLinkConditionSelector(spec as never)({ from: 'api', to: 'db', role: 'sql' }) ?? {},
+    );
+  }
+
+  /**
+   * Asserts that the proxy sees the end of every response, and that each side receives exactly what the other has sent.
+   * The client must have used one connection.
+   */
+  async expectUnchangedTraffic(): Promise<void> {
+    const listOpenRequests = () => this.requests.filter(({ isComplete }) => !isComplete);
+    const checkDelivery = async (): Promise<true | null> => {
+      const isDelivered = isDeepStrictEqual(joinByDirection(this.#received), joinByDirection(this.sent));
+      return isDelivered && listOpenRequests().length === 0 ? true : null;
+    };
+    await poll(checkDelivery, { everyMs: 10, budgetMs: 10_000 });
+
+    expect(this.sent).not.toEqual([]);
+    expect(listOpenRequests()).toEqual([]);
+    expect(joinByDirection(this.#received)).toEqual(joinByDirection(this.sent));
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#proxy.close(), ...this.#cleanUps.map((cleanUp) => cleanUp())]);
+  }
+
+  /** @param inputDirection The direction in which this relay's data enters the parsing proxy. */
+  async #openRelay(port: number, inputDirection: DataDirection, splitsBytes: boolean): Promise<number> {
+    const relay = async (
+      direction: DataDirection,
+      sender: net.Socket,
+      receiver: net.Socket,
+    ): Promise<void> => {
+      const isInput = direction === inputDirection;
+      for await (const chunk of sender.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        (isInput ? this.sent : this.#received).push([direction, chunk]);
+        for (const piece of isInput && splitsBytes ? Array.from(chunk, (byte) => Buffer.of(byte)) : [chunk]) {
+          receiver.write(piece);
+          // The proxy runs in this process, so it reads the piece during this turn of the event loop.
+          await waitForNextTurn();
+        }
+      }
+      receiver.end();
+    };
+
+    const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
+      const upstream = net.connect({ host: HOST, port, allowHalfOpen: true, noDelay: true });
+      const destroy = (): void => {
+        client.destroy();
+        upstream.destroy();
+      };
+      this.#cleanUps.push(destroy);
+      for (const socket of [client, upstream]) socket.on('error', destroy);
+      Promise.all([relay('toTarget', client, upstream), relay('toDialler', upstream, client)]).catch(destroy);
+    });
+    this.#cleanUps.push(() => server.close());
+    await once(server.listen(0, HOST), 'listening');
+    return (server.address() as net.AddressInfo).port;
+  }
+}
+
+/** Returns a function that opens links, which are closed after each test. */
+export function useParsingLinks(): typeof ParsingLink.open {
+  const links: ParsingLink[] = [];
+  afterEach(() => Promise.all(links.splice(0).map((link) => link.close())));
+
+  return async (serverPort, options) => {
+    const link = await ParsingLink.open(serverPort, options);
+    links.push(link);
+    return link;
+  };
+}
+
+/** Damages the transcript in random ways, and asserts that the proxy's splitter still passes on every byte. */
+export async function expectToSurviveFuzzing(transcript: Transcript): Promise<void> {
+  const protocols = await loadProtocols();
+  const damage = fc.record({
+    chunkIndex: fc.nat(transcript.length - 1),
+    position: fc.nat(),
+    removedLength: fc.nat(4),
+    inserted: fc.uint8Array({ maxLength: 4 }),
+  });
+
+  const property = fc.property(
+    fc.array(damage, { maxLength: 4 }),
+    fc.boolean(),
+    (damages, holdsIncompleteFrame) => {
+      const damaged = transcript.map(([direction, chunk], index) => {
+        const bytes = [...chunk];
+        for (const { position, removedLength, inserted } of damages.filter(
+          ({ chunkIndex }) => chunkIndex === index,
+        ))
+          bytes.splice(position % chunk.length, removedLength, ...inserted);
+        return [direction, Buffer.from(bytes)] as const;
+      });
+
+      const splitter = new MessageSplitter(protocols);
+      const output = damaged.flatMap(([direction, chunk]) =>
+        splitter
+          .split(direction, chunk, { holdsIncompleteFrame })
+          .map(({ data }) => [direction, data] as const),
+      );
+      for (const direction of DIRECTIONS) {
+        for (const { data } of splitter.release(direction)) output.push([direction, data]);
+      }
+      expect(joinByDirection(output)).toEqual(joinByDirection(damaged));
+    },
+  );
+  fc.assert(property, { numRuns: volume(300, 10_000) });
+}
+
+function joinByDirection(transcript: Transcript): readonly string[] {
+  return DIRECTIONS.map((direction) => {
+    const chunks = transcript
+      .filter(([chunkDirection]) => chunkDirection === direction)
+      .map(([, chunk]) => chunk);
+    return Buffer.concat(chunks).toString('latin1');
+  });
+}
