@@ -34,6 +34,12 @@ const DELAY_BEFORE_KILL_SECONDS = 0.015;
 /** After an injected error, the script waits this long, in case the node reacts to the error by exiting. */
 const REACTION_TIME_SECONDS = 1;
 
+/**
+ * Ends strace after a time. strace can hang while it detaches from a program that is just starting a child process,
+ * and that program then stands still too. The kernel releases the program when strace is killed.
+ */
+const TIMEOUT = 'timeout --kill-after=1';
+
 /** Attaches to all processes and threads of the node, and prints neither signals nor the data that is written. */
 const STRACE = 'strace -f -qq -e signal=none -s 0 -p "$pids"';
 
@@ -116,7 +122,7 @@ function createRecordingScript(durationMs: number): string {
   // The question mark makes strace accept a call that does not exist on this CPU architecture.
   const callList = FILE_SYSCALLS.map((call) => `?${call}`).join();
   const durationSeconds = durationMs / 1_000;
-  const traceCommand = `timeout ${durationSeconds} ${STRACE} -y -e trace=${callList} 2>&1`;
+  const traceCommand = `${TIMEOUT} ${durationSeconds} ${STRACE} -y -e trace=${callList} 2>&1`;
 
   // sed removes the process id and the arguments after the file, so that awk can drop repeated calls.
   const shortenCommand = `sed -E 's/^\\[pid +[0-9]+\\] //; s/>,.*/>/'`;
@@ -147,7 +153,8 @@ function createInjectionScript({ call, file }: FileSyscall, fault: SyscallFault)
   // output of strace, and `$said` is the piece of it that was read last.
   return `cd /proc/$first/root; cwd=$(readlink ../cwd); paths=()
 for file in .${file}; do file=\${file#.}; paths+=(-P "$file" -P "\${file#"$cwd"/}"); done; cd /
-exec 3< <(exec timeout ${TIMEOUT_SECONDS} ${STRACE} "\${paths[@]}" -e trace=${call} -e inject=${call}:${action} 2>&1)
+exec 3< <(exec ${TIMEOUT} ${TIMEOUT_SECONDS} ${STRACE} "\${paths[@]}" \\
+  -e trace=${call} -e inject=${call}:${action} 2>&1)
 tracer=$!
 while read -r -d '(' -u 3 said; do
   case $said in *${call}) ${reactionCommands}; echo hit; exit 0 ;; *) echo "$said" ;; esac
