@@ -125,7 +125,8 @@ export async function scaffold(
   const startLimitField = startLimitMs === undefined ? {} : { 'start-limit': formatSeconds(startLimitMs) };
   const { target, scenario } = await examineAndDraft({ ...sources, ...startLimitField }, options);
 
-  const { name, ...draftedFields } = target;
+  // A sweep has its own time limits, which are longer after a long fault. A drafted claim would replace them.
+  const { name, ...draftedFields } = workload === undefined ? target : { ...target, claims: undefined };
   const workloadFields =
     workload === undefined ? {} : createWorkloadFields(workload, target.services, outputDirectory);
   const completeTarget = {

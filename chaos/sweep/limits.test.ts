@@ -41,6 +41,14 @@ it('measures a slow command without a limit, and derives the limits of the trial
   expect(trialFields.claims).toMatchObject({ 'calls-end': '910s', recovery: '920s' });
 });
 
+it('lets a project that starts slowly also recover slowly', async () => {
+  const limits = await createLimits();
+
+  const fields = limits.createTrialFields({ ...CLEAN_RUN_PROFILE, startMs: 40_000 }, { isLong: false });
+
+  expect(fields.claims?.['recovery']).toBe('80s');
+});
+
 it('allows for a timeout of a minute after a long fault, and for the errors of the clean run', async () => {
   const limits = await createLimits();
 

@@ -27,6 +27,8 @@ const DEFAULT_LIMITS_MS = { recovery: 20_000, 'calls-end': 10_000 };
  * that builds up during the fault. A trial takes this long only if it fails.
  */
 const LONG_FAULT_LIMITS_MS = { recovery: 70_000, 'calls-end': 70_000, 'all-processed': 70_000 };
+/** A recovery may include a restart, so its default limit is at least this multiple of the project's start. */
+const STARTS_PER_RECOVERY = 2;
 /** The run without faults waits this long for its calls, whose duration is not known yet. */
 const MAX_RECORDING_RECOVERY_MS = 3_600_000;
 /** The limits are extended by this multiple of the slowest call in the fault-free run. */
@@ -79,7 +81,10 @@ export class SweepLimits {
     this.#claims = createEmptyScenario(target, userFields, { file: 'sweep', nodes }).claims;
 
     // The checkers of a trial do not depend on the measured values.
-    const trialFields = this.createTrialFields({ slowestCallMs: 0, failureShare: 0 }, { isLong: false });
+    const trialFields = this.createTrialFields(
+      { slowestCallMs: 0, failureShare: 0, startMs: 0 },
+      { isLong: false },
+    );
     const trialScenario = createEmptyScenario(target, trialFields, { file: 'sweep', nodes });
     this.categories = new CheckerCategories(listCheckers(target, trialScenario));
     this.claimNames = Object.keys(trialScenario.claims);
@@ -103,7 +108,7 @@ export class SweepLimits {
 
   /** Returns the fields of a run with trials. */
   createTrialFields(
-    profile: Pick<CleanRunProfile, 'slowestCallMs' | 'failureShare'>,
+    profile: Pick<CleanRunProfile, 'slowestCallMs' | 'failureShare' | 'startMs'>,
     { isLong }: { readonly isLong: boolean },
   ): CommonScenarioFields {
     const explicitClaims = [
@@ -118,7 +123,10 @@ export class SweepLimits {
 
       // A limit that the user has stated replaces the sweep's default. The workloads' own defaults are ignored.
       const explicitMs = explicitClaims.includes(claim) ? findBudgetMs(this.#claims, claim) : null;
-      claims[claim] = formatSeconds((explicitMs ?? defaultMs) + SLOWEST_CALL_FACTOR * profile.slowestCallMs);
+      const minimumMs = claim === 'recovery' ? STARTS_PER_RECOVERY * profile.startMs : 0;
+      claims[claim] = formatSeconds(
+        (explicitMs ?? Math.max(defaultMs, minimumMs)) + SLOWEST_CALL_FACTOR * profile.slowestCallMs,
+      );
     }
 
     // A project that earlier trials have damaged must not set its own standard, so the share is always stated.
