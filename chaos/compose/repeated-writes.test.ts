@@ -2,7 +2,7 @@ import { repeatedWritesChecker, WRITE_EVENT } from './repeated-writes.ts';
 
 /**
  * Evaluates writes to one table. A letter is the content of a write, and `!` marks a lost response. The word `remove`
- * is a deletion.
+ * is a deletion from another table, which may cascade.
  */
 function evaluate(words: string, effect: 'insert' | 'post' = 'insert') {
   const state = repeatedWritesChecker.begin([], () => {
@@ -13,7 +13,7 @@ function evaluate(words: string, effect: 'insert' | 'post' = 'insert') {
     const write = {
       effect: word === 'remove' ? ('remove' as const) : effect,
       name: 'W',
-      collection: 'orders',
+      collection: word === 'remove' ? 'customers' : 'orders',
       ...content,
     };
     state.add({ ...WRITE_EVENT.createOp(write, 'db'), time });

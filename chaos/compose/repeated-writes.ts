@@ -82,14 +82,22 @@ export class RepeatedWriteFinder {
   }
 
   listRepeatedWrites(): readonly RepeatedWrite[] {
-    const writesByCollection = Map.groupBy(this.#writes, ({ node, value }) => `${node} ${value.collection}`);
-    return [...writesByCollection.values()].flatMap(findRepeatedWrites);
+    const { removals = [], additions = [] } = Object.groupBy(this.#writes, ({ value }) =>
+      value.effect === 'remove' ? 'removals' : 'additions',
+    );
+    const additionsByCollection = Map.groupBy(additions, ({ node, value }) => `${node} ${value.collection}`);
+    return [...additionsByCollection.values()].flatMap((writes) => findRepeatedWrites(writes, removals));
   }
 }
 
-/** @param writes All writes to one table or route, in their order. */
-function findRepeatedWrites(writes: readonly WriteOp[]): readonly RepeatedWrite[] {
-  const additions = writes.filter(({ value }) => value.effect !== 'remove');
+/**
+ * @param additions The inserts into one table, or the POSTs to one route, in their order.
+ * @param removals The removals from all tables, because a cascade or a trigger may extend one to any other table.
+ */
+function findRepeatedWrites(
+  additions: readonly WriteOp[],
+  removals: readonly WriteOp[],
+): readonly RepeatedWrite[] {
   const groups = [...Map.groupBy(additions, ({ value }) => value.contentId).values()];
 
   // A retry follows a lost response, so every write of its group except the last has lost its response.
@@ -104,8 +112,10 @@ function findRepeatedWrites(writes: readonly WriteOp[]): readonly RepeatedWrite[
     const [lostWrite, repetition] = lostIndex === -1 ? [] : group.slice(lostIndex);
     if (lostWrite === undefined || repetition === undefined) return [];
 
-    const writesInBetween = writes.slice(writes.indexOf(lostWrite), writes.indexOf(repetition));
-    if (writesInBetween.some(({ value }) => value.effect === 'remove')) return [];
+    const mayBeRemoved = removals.some(
+      ({ node, time }) => node === lostWrite.node && time >= lostWrite.time && time <= repetition.time,
+    );
+    if (mayBeRemoved) return [];
     return describeRepetition(lostWrite, { doWritesDiffer });
   });
 }

@@ -34,7 +34,8 @@ export interface WireProtocol {
 
 /**
  * Parses both directions of one connection. Each method gets the unparsed bytes of its direction, and returns the first
- * frame in them. A method returns null, without changing its state, if it needs more bytes. It must not change `data`.
+ * frame in them. A method returns null if it needs more bytes, and later gets the same bytes again, followed by new
+ * ones. It must not change `data`.
  *
  * If a method throws, the proxy forwards the rest of the connection without parsing it.
  */

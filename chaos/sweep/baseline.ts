@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { parseText, readText } from '../core/util/files.ts';
-import type { SweepFinding } from './state.ts';
+import type { FailureEvidence, SweepFinding } from './state.ts';
 import { getTrialKey } from './trials.ts';
 import type { Trial } from './trials.ts';
 
@@ -22,6 +22,8 @@ const AcceptedFinding = z.strictObject({
   reason: Reason,
 });
 export type AcceptedFinding = z.infer<typeof AcceptedFinding>;
+
+type FailedChecks = Pick<FailureEvidence, 'checker' | 'otherCheckers'>;
 
 const BaselineFile = z.strictObject({
   findings: z.array(AcceptedFinding).default([]),
@@ -44,21 +46,27 @@ export class Baseline {
     return new Baseline(parseText(readText(file), BaselineFile.nullable(), file) ?? {});
   }
 
-  /** Returns the entry that allows this checker to fail in this trial, if there is one. */
-  findEntry(checker: string, trial: Trial): AcceptedFinding | undefined {
-    return this.findings.find(
-      (entry) => toCheckName(entry.check) === toCheckName(checker) && coversTrial(entry, trial),
-    );
+  /** Returns whether any entry allows a failure in this trial. */
+  mentions(trial: Trial): boolean {
+    return this.findings.some((entry) => coversTrial(entry, trial));
   }
 
-  /** Returns the entries that cover a finding. The list is empty unless they cover every trial of that finding. */
-  listEntries(finding: SweepFinding): readonly AcceptedFinding[] {
-    const entries = listFailedTrials(finding).map((trial) => this.findEntry(finding.evidence.checker, trial));
+  /** Returns the entries that cover a failure. The list is empty unless they cover each of its checks in each trial. */
+  listEntries(failure: FailedChecks, trials: readonly Trial[]): readonly AcceptedFinding[] {
+    const entries = listCheckNames(failure).flatMap((check) =>
+      trials.map((trial) =>
+        this.findings.find((entry) => toCheckName(entry.check) === check && coversTrial(entry, trial)),
+      ),
+    );
     return entries.every((entry) => entry !== undefined) ? [...new Set(entries)] : [];
   }
 
+  covers(failure: FailedChecks, trials: readonly Trial[]): boolean {
+    return this.listEntries(failure, trials).length > 0;
+  }
+
   accepts(finding: SweepFinding): boolean {
-    return this.listEntries(finding).length > 0;
+    return this.covers(finding.evidence, listFailedTrials(finding));
   }
 
   /** Returns the keys of the trials that belong to the accepted findings among these. */
@@ -81,13 +89,19 @@ export function coversTrial({ points, faults }: AcceptedFinding, { point, varian
   return points.some(isMatch) && (faults?.includes(variant) ?? true);
 }
 
-/** Formats the line that accepts a finding if it is added under `findings`. JSON is also valid YAML. */
-export function formatBaselineEntry(finding: SweepFinding): string {
+/** Formats the lines that accept a finding if they are added under `findings`. JSON is also valid YAML. */
+export function formatBaselineEntries(finding: SweepFinding): readonly string[] {
   const trials = listFailedTrials(finding);
   const points = [...new Set(trials.map(({ point }) => JSON.stringify(point.name)))].join(', ');
   const faults = [...new Set(trials.map(({ variant }) => variant))].join(', ');
-  const check = toCheckName(finding.evidence.checker);
-  return `- { check: ${check}, points: [${points}], faults: [${faults}], reason: ${REASON_PLACEHOLDER} }`;
+  return listCheckNames(finding.evidence).map(
+    (check) =>
+      `- { check: ${check}, points: [${points}], faults: [${faults}], reason: ${REASON_PLACEHOLDER} }`,
+  );
+}
+
+function listCheckNames({ checker, otherCheckers = [] }: FailedChecks): readonly string[] {
+  return [checker, ...otherCheckers].map(toCheckName);
 }
 
 /** A project that does not recover fails the checkers `recovery` and `limits`, and either may be reported. */

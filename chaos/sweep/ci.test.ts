@@ -34,6 +34,7 @@ describe('a baseline', () => {
   it.each([
     ['at another point', { 'lose a': 'stays-up', 'half b': 'stays-up' }],
     ['under another fault', { 'lose a': 'stays-up', 'half a': 'stays-up' }],
+    ['of a further check', { 'lose a': 'stays-up and no-lost-items' }],
     ['of another check', { 'lose a': 'recovery' }],
   ])('does not hide a failure %s', async (_, failures) => {
     const { verdict, report } = await sweepModel(failAt(failures), { baseline, failFast: true });
@@ -41,23 +42,17 @@ describe('a baseline', () => {
     expect([verdict, report.findings.filter(({ status }) => status === 'new').length]).toEqual(['fail', 1]);
   });
 
-  it('accepts a crash that cannot be reproduced only if its trial is certain', async () => {
-    const crashOnce = (): ProjectModel => {
-      let hasCrashed = false;
-      return (history) => {
-        if (hasCrashed || history.at(-1) !== 'lose a') return 'passed';
-        hasCrashed = true;
-        return 'stays-up';
-      };
-    };
+  it('accepts a crash that cannot be reproduced', async () => {
+    expect((await sweepModel(failOnceAt('lose a', 'stays-up', SOUND), { baseline })).verdict).toBe('pass');
+  });
 
-    const alone = await sweepModel(crashOnce(), {
-      baseline,
-      isSelected: ({ point, variant }) => `${variant} ${point.name}` === 'lose a',
-    });
-    const amongOthers = await sweepModel(crashOnce(), { baseline });
+  it.each([
+    ['in another trial', 'half a', 'stays-up', 'fail'],
+    ['before the accepted one', 'lose a', 'no-lost-items', 'inconclusive'],
+  ])('does not forget a failure that occurs once, %s', async (_, key, checker, expectedVerdict) => {
+    const model = failOnceAt(key, checker, failAt({ 'lose a': 'stays-up' }));
 
-    expect([alone.verdict, amongOthers.verdict]).toEqual(['pass', 'fail']);
+    expect((await sweepModel(model, { baseline })).verdict).toBe(expectedVerdict);
   });
 
   it('reports a finding that no longer occurs, and one whose point does not exist', async () => {
@@ -197,6 +192,16 @@ it("escapes an application's texts in the summary of a job", async () => {
 /** @param resultsByKey The result of each trial that does not pass. */
 function failAt(resultsByKey: Readonly<Record<string, string>>): ProjectModel {
   return (history) => resultsByKey[history.at(-1) ?? ''] ?? 'passed';
+}
+
+/** The first run of this trial fails. Everything else follows the other model. */
+function failOnceAt(key: string, checker: string, otherModel: ProjectModel): ProjectModel {
+  let hasFailed = false;
+  return (history, request) => {
+    if (hasFailed || history.at(-1) !== key) return otherModel(history, request);
+    hasFailed = true;
+    return checker;
+  };
 }
 
 function readBaseline(text: string): Baseline {

@@ -17,6 +17,7 @@ import {
 } from '../core/search/reproducer.ts';
 import { waitForAll } from '../core/util/promises.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
+import { toStrayFailure } from './state.ts';
 import type { Reproduction, StrayFailure, SweepFinding } from './state.ts';
 import type { ProjectChoice, RunFailure, TrialExecutor, TrialRunResult } from './trial-run.ts';
 import { getTrialKey, repeatTrial } from './trials.ts';
@@ -286,12 +287,7 @@ export class Confirmation {
     const { categories, onStrayFailure } = this.#options;
     if (strayFailure !== undefined) onStrayFailure(trials, strayFailure);
     if (failure === null || categories.mayBeNoise(failure.evidence.checker)) return;
-
-    const { checker, details, report } = failure.evidence;
-    onStrayFailure(trials, {
-      checker,
-      text: `${details[0] ?? checker}. The report of that run is ${report}`,
-    });
+    onStrayFailure(trials, toStrayFailure(failure.evidence));
   }
 
   #clearIfPassed(suspect: Trial, results: readonly Attempt[]): void {

@@ -39,6 +39,10 @@ export function listFindingDetails(finding: SweepFinding, variants: SweepVariant
   const { evidence, reproduction, suspects, similarTrials } = finding;
   const details = [describeReproduction(finding), ...evidence.details];
 
+  const { otherCheckers = [] } = evidence;
+  if (otherCheckers.length > 0)
+    details.push(`The same run also failed these checks: ${otherCheckers.join(', ')}.`);
+
   const examples = new Set(listFindingSteps(finding).flatMap((step) => step.point.example ?? []));
   for (const example of examples) details.push(`The request was like this: ${example}`);
 

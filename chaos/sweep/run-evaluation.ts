@@ -93,13 +93,14 @@ export function collectEvidence(
   { results, reportPath, callLog }: Pick<FinishedRun, 'results' | 'reportPath' | 'callLog'>,
   categories: CheckerCategories,
 ): FailureEvidence {
-  const [checker = ''] = listFailedCheckers(results).toSorted(categories.compare);
+  const [checker = '', ...laterCheckers] = listFailedCheckers(results).toSorted(categories.compare);
   const check = results.checks.find((candidate) => candidate.checker === checker);
   const violation = check?.violations[0];
   const violationText = violation?.what ?? check?.detail ?? '';
   // Failures that look the same get the same symptom, because the pattern omits ids, counts and times.
   const commonFields = {
     checker,
+    otherCheckers: laterCheckers.filter((name) => !categories.mayBeNoise(name)),
     symptom: `${checker} ${toMessagePattern(violationText)}`,
     report: reportPath,
   };

@@ -27,6 +27,8 @@ export type TrialOutcome = z.infer<typeof TrialOutcome>;
 export const FailureEvidence = z.strictObject({
   /** The name of the most serious checker that failed. */
   checker: z.string(),
+  /** The further checkers that failed, as far as one failure of theirs proves a bug. */
+  otherCheckers: z.array(z.string()).readonly().optional(),
   /** A text that is equal for failures that look the same. */
   symptom: z.string(),
   /** The node that has crashed, or the kind of call that went wrong. Null if neither is known. */
@@ -142,4 +144,8 @@ export function isBug({ isProof, reproduction, isExamined, doubt }: SweepFinding
   const { failed: failedCount, of: runCount } = reproduction.repeated;
   const hasAlwaysFailed = isExamined && doubt === null && failedCount === runCount;
   return failedCount >= MIN_TIMING_REPRODUCTIONS || hasAlwaysFailed;
+}
+
+export function toStrayFailure({ checker, details, report }: FailureEvidence): StrayFailure {
+  return { checker, text: `${details[0] ?? checker}. The report of that run is ${report}` };
 }

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { Verdict } from '../core/verdict.ts';
-import { coversTrial, formatBaselineEntry, listFailedTrials } from './baseline.ts';
+import { coversTrial, formatBaselineEntries, listFailedTrials } from './baseline.ts';
 import type { AcceptedFinding } from './baseline.ts';
 import { listUncheckedItems, listUndecidedItems } from './coverage.ts';
 import type { SweepCoverage } from './coverage.ts';
@@ -139,20 +139,29 @@ function summarizeFinding(finding: SweepFinding, conclusion: SweepConclusion): F
     report: finding.evidence.report,
   };
 
-  const reasons = baseline.listEntries(finding).map(({ reason }) => `The baseline accepts this: ${reason}`);
+  const reasons = baseline
+    .listEntries(finding.evidence, listFailedTrials(finding))
+    .map(({ reason }) => `The baseline accepts this: ${reason}`);
   if (reasons.length > 0)
     return { ...commonFields, status: 'accepted', details: [...reasons, ...finding.evidence.details] };
 
   const details = [...listFindingDetails(finding, variants), ...(instructionsByFinding.get(finding) ?? [])];
   if (!isBug(finding)) return { ...commonFields, status: 'suspicion', details };
 
-  const acceptance = `to accept it, add this to the findings of your --baseline: ${formatBaselineEntry(finding)}`;
-  return { ...commonFields, status: 'new', details: [...details, acceptance] };
+  const acceptances = formatBaselineEntries(finding).map(
+    (line) => `to accept it, add this to the findings of your --baseline: ${line}`,
+  );
+  return { ...commonFields, status: 'new', details: [...details, ...acceptances] };
 }
 
 function getEntryStatus(entry: AcceptedFinding, coverage: SweepCoverage): BaselineEntrySummary['status'] {
   const { state, trials, variants, baseline, unrecordedServices, selectedKinds } = coverage;
-  if (state.findings.some((finding) => baseline.listEntries(finding).includes(entry))) return 'occurs';
+  if (
+    state.findings.some((finding) =>
+      baseline.listEntries(finding.evidence, listFailedTrials(finding)).includes(entry),
+    )
+  )
+    return 'occurs';
 
   const isCovered = (trial: Trial): boolean => coversTrial(entry, trial);
   const statuses = trials.filter(isCovered).map((trial) => state.outcomes[getTrialKey(trial)]?.status);

@@ -14,7 +14,7 @@ import { Confirmation } from './confirmation.ts';
 import { formatFindingHeadline } from './finding-text.ts';
 import { estimateConfirmationMs, estimateTrialMs } from './limits.ts';
 import type { PointSelection } from './points.ts';
-import { isBug } from './state.ts';
+import { isBug, toStrayFailure } from './state.ts';
 import type { StrayFailure, SweepFinding, SweepState, TrialOutcome } from './state.ts';
 import type { RunFailure, TrialExecutor, TrialResult, TrialRunResult } from './trial-run.ts';
 import { getTrialKey, repeatTrial } from './trials.ts';
@@ -251,6 +251,8 @@ export class Sweep {
 
   #canShareRun(trial: Trial): boolean {
     if (this.#isolatedKeys.has(getTrialKey(trial)) || this.#needsEmptyProject(trial)) return false;
+    // In a shared run, an accepted failure could be taken for that of another trial, or could hide it.
+    if (this.#options.baseline.mentions(trial)) return false;
     const { isLong = false, repetitions = 1 } = this.#options.variants.getVariant(trial);
     if (isLong || repetitions > 1) return false;
     // If every run needs a new project, a run for each trial would spend most of its time on starts.
@@ -357,8 +359,7 @@ export class Sweep {
 
   /** Keeps one failure for each checker. That of a single trial is preferred, because it names the cause. */
   #recordStrayFailure(trials: readonly Trial[], { checker, text }: StrayFailure): void {
-    // Any other trial of the run runs again, and then shows a failure of its own.
-    if (this.#mayBeAccepted(checker, trials)) return;
+    if (this.#options.baseline.covers({ checker }, trials)) return;
 
     const { strayFailures } = this.#state;
     const description = this.#describeUnblamedTrials(trials);
@@ -367,10 +368,6 @@ export class Sweep {
     const knownIndex = strayFailures.findIndex((known) => known.checker === checker);
     if (knownIndex === -1) strayFailures.push(failure);
     else if (trials.length === 1) strayFailures[knownIndex] = failure;
-  }
-
-  #mayBeAccepted(checker: string, suspects: readonly Trial[]): boolean {
-    return suspects.some((trial) => this.#options.baseline.findEntry(checker, trial) !== undefined);
   }
 
   /** Names a trial only if it is the only one, because nothing shows which of several trials is the cause. */
@@ -469,19 +466,18 @@ export class Sweep {
     }
     if (this.#isStopped) {
       // The failure can no longer be examined, but it must keep the sweep from passing.
-      const text = `${evidence.details[0] ?? evidence.checker}. The report of that run is ${evidence.report}`;
       if (!this.#state.findings.some((finding) => this.#isNewBug(finding)))
-        this.#recordStrayFailure(suspects, { checker: evidence.checker, text });
+        this.#recordStrayFailure(suspects, toStrayFailure(evidence));
       throw new Error('the sweep has stopped');
     }
 
     const victims = suspects.map((suspect) => suspect.point.victim);
-    const mayBeAccepted = this.#mayBeAccepted(evidence.checker, suspects);
+    const isAccepted = this.#options.baseline.covers(evidence, suspects);
     return this.#state.findings.find((finding) => {
       const steps = finding.reproduction?.steps ?? [];
       const hasSameVictim = steps.some((step) => victims.includes(step.point.victim));
       // A new failure must not hide behind an accepted finding that looks the same.
-      const hasSameStatus = this.#options.baseline.accepts(finding) === mayBeAccepted;
+      const hasSameStatus = this.#options.baseline.accepts(finding) === isAccepted;
       return isBug(finding) && hasSameSymptom(finding) && hasSameVictim && hasSameStatus;
     });
   }
@@ -506,7 +502,7 @@ export class Sweep {
       variants,
       categories,
       runTrials,
-      repeats: this.#mayBeAccepted(finding.evidence.checker, finding.suspects) ? 1 : repeats,
+      repeats: this.#options.baseline.accepts(finding) ? 1 : repeats,
       reportProgress,
       needsEmptyProject: (trial) => this.#needsEmptyProject(trial),
       listRelatedTrials: (suspect) => this.#listRelatedTrials(suspect, finding),
@@ -522,8 +518,14 @@ export class Sweep {
     const ended = Promise.withResolvers<void>();
     this.#confirmations.set(finding, ended.promise);
     try {
+      const firstEvidence = finding.evidence;
       finding.doubt = null;
-      await this.#whileBusy(finding.suspects, () => confirmation.run());
+      await this.#whileBusy(finding.suspects, () => confirmation.run()).finally(() => {
+        // The confirmation may have replaced a new failure with an accepted one, which does not explain it.
+        const { baseline } = this.#options;
+        if (baseline.accepts(finding) && !baseline.covers(firstEvidence, finding.suspects))
+          this.#recordStrayFailure(finding.suspects, toStrayFailure(firstEvidence));
+      });
       this.#concludeFinding(finding, confirmation.clearedSuspects);
     } finally {
       this.#confirmations.delete(finding);

@@ -252,6 +252,19 @@ it('leaves a transaction aborted if its BEGIN is in the same query as the cancel
   await expect(client.query('select 1')).rejects.toMatchObject({ code: '25P02' });
 });
 
+it('neither injects a deadlock into an XA transaction, nor takes its rollback for a commit', async () => {
+  const link = await openLink(ports.mysql);
+  const client = keep(await connectMysql2(link.port));
+  await client.query('create or replace table payments (ref int)');
+  link.observedWrites.length = 0;
+  link.inject({ error: 'deadlock' });
+
+  for (const text of ["xa start 'a'", 'insert into payments values (1)', "xa end 'a'", "xa rollback 'a'"])
+    await client.query(text);
+
+  expect(link.observedWrites).toEqual([]);
+});
+
 describe.each([2, 3] as const)('ioredis with RESP%i', (protocol) => {
   const connect = async (port: number): Promise<Redis> => {
     const client = new Redis({ host: HOST, port, protocol, lazyConnect: true, retryStrategy: () => null });

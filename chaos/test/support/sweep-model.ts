@@ -43,7 +43,7 @@ export const CLEAN_RUN_PROFILE: CleanRunProfile = {
  *
  * @param history The keys of the trials since the project's start. The current trial is the last.
  * @returns `passed`, `not reached`, `undecided` for a run that ends without a result, `cut short` for a run that skips
- *   its further trials, `unnamed assertion`, or the name of a failing checker.
+ *   its further trials, `unnamed assertion`, or the names of the failing checkers, joined by ` and `.
  */
 export type ProjectModel = (history: readonly string[], request: TrialRunRequest) => string;
 
@@ -181,11 +181,12 @@ class ModelledProjects {
         continue;
       }
 
-      const evidence = { checker: status, symptom: status, subject: null, details: [], report: '' };
+      const [checker = '', ...otherCheckers] = status.split(' and ');
+      const evidence = { checker, otherCheckers, symptom: checker, subject: null, details: [], report: '' };
       const suspects = [...new Set(request.trials.slice(0, index + 1))].toReversed();
       return {
         trialResults: [],
-        failure: { evidence, failedCheckers: [status], suspects, history },
+        failure: { evidence, failedCheckers: [checker, ...otherCheckers], suspects, history },
         problem: null,
       };
     }

@@ -119,6 +119,8 @@ class MysqlParser implements ConnectionParser {
   #isInLongRow = false;
   /** Whether the server holds a parameter for the next execution, which that execution must consume. */
   #hasLongData = false;
+  /** Whether the client has used an XA transaction, which a plain ROLLBACK does not end. */
+  #usesXa = false;
 
   parseClientData(data: Buffer): ClientFrame | null {
     const length = readPacketLength(data);
@@ -232,6 +234,7 @@ class MysqlParser implements ConnectionParser {
     // The fingerprint would lack the long parameter, so different writes could look the same.
     const executions = this.#hasLongData ? [] : [...allExecutions];
     this.#hasLongData = false;
+    this.#usesXa ||= allExecutions.some(({ statement }) => statement.name === 'XA');
 
     const description = this.#namer.describeRequest(allExecutions.map(({ statement }) => statement));
     const errors = this.#listErrors(executions[0]?.statement, () => {
@@ -260,7 +263,8 @@ class MysqlParser implements ConnectionParser {
     };
 
     if (statement?.type === 'commit') return { 'serialization-failure': createInjector('deadlock') };
-    const readErrors = { deadlock: createInjector('deadlock'), cancelled: createInjector('cancelled') };
+    const deadlock = this.#usesXa ? {} : { deadlock: createInjector('deadlock') };
+    const readErrors = { ...deadlock, cancelled: createInjector('cancelled') };
     if (statement?.type === 'read') return readErrors;
     return statement?.type === 'write' ? { ...readErrors, 'read-only': createInjector('read-only') } : {};
   }
@@ -342,7 +346,9 @@ class MysqlParser implements ConnectionParser {
     { status, hasAddedRows }: ReturnType<typeof parseOkPacket>,
   ): PacketResult {
     const execution = exchange.executions.shift();
-    if (execution?.statement.type === 'rollback') this.#transactionWrites.discardInserts();
+    // The outcome of an XA transaction may be decided later, even by another connection.
+    if (execution?.statement.type === 'rollback' || execution?.statement.name === 'XA')
+      this.#transactionWrites.discardInserts();
     else if (execution !== undefined) this.#transactionWrites.add(execution, { hasAddedRows });
 
     const isInTransaction = (status & STATUS_FLAGS.inTransaction) !== 0;

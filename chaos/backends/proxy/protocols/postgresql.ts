@@ -137,20 +137,21 @@ class PostgresqlParser implements ConnectionParser {
   parseClientData(data: Buffer): ClientFrame | null {
     if (this.#phase !== 'messages') return this.#parseStartup(data);
 
+    const length = findRequestLength(data);
+    if (length === null) return null;
+
     const messages: Message[] = [];
-    let length = 0;
-    for (;;) {
-      const messageLength = readMessageLength(data, length);
-      if (messageLength === null || length + messageLength > data.length) return null;
-
-      const type = data.toString('latin1', length, length + 1);
-      messages.push({ type, body: data.subarray(length + HEADER_BYTES, length + messageLength) });
-      length += messageLength;
-      if (NON_FINAL_MESSAGES.includes(type)) continue;
-
-      const request = this.#addMessages(messages, type);
-      return request === undefined ? { length } : { length, request };
+    for (let offset = 0; offset < length;) {
+      const end = offset + (readMessageLength(data, offset) ?? length);
+      messages.push({
+        type: data.toString('latin1', offset, offset + 1),
+        body: data.subarray(offset + HEADER_BYTES, end),
+      });
+      offset = end;
     }
+
+    const request = this.#addMessages(messages, messages.at(-1)?.type ?? '');
+    return request === undefined ? { length } : { length, request };
   }
 
   parseServerData(data: Buffer): ServerFrame | null {
@@ -320,6 +321,19 @@ class PostgresqlParser implements ConnectionParser {
   #endExchange(length: number): ServerFrame {
     const request = this.#exchanges.shift()?.request;
     return request === undefined ? { length } : { length, request, isLast: true };
+  }
+}
+
+/** Returns the length of the messages that a client sends together, or null if the last of them has not arrived. */
+function findRequestLength(data: Buffer): number | null {
+  let length = 0;
+  for (;;) {
+    const messageLength = readMessageLength(data, length);
+    if (messageLength === null || length + messageLength > data.length) return null;
+
+    const type = String.fromCodePoint(data.readUInt8(length));
+    length += messageLength;
+    if (!NON_FINAL_MESSAGES.includes(type)) return length;
   }
 }
 

@@ -63,12 +63,12 @@ const ERRORS = {
 const UNKNOWN_COMMAND = Buffer.from('*1\r\n$15\r\nchaos-lab-error\r\n');
 
 interface Value {
-  readonly length: number;
+  length: number;
   /** The first few strings and numbers in the value. */
-  readonly elements: readonly Buffer[];
-  readonly lastElement: Buffer | undefined;
+  readonly elements: Buffer[];
+  lastElement: Buffer | undefined;
   /** The number of elements in the outermost array. */
-  readonly count: number;
+  count: number;
 }
 
 /** A request whose response has not ended yet. */
@@ -81,13 +81,15 @@ interface Exchange {
 
 class RedisParser implements ConnectionParser {
   readonly #exchanges: Exchange[] = [];
+  readonly #requestScanner = new ValueScanner();
+  readonly #responseScanner = new ValueScanner();
   #isFirstRequest = true;
   /** In RESP2, a published message is an ordinary array, which only a subscriber can receive. */
   #isSubscribed = false;
 
   parseClientData(data: Buffer): ClientFrame | null {
     if (data.toString('latin1', 0, 1) !== '*') throw new SyntaxError('a command is not an array');
-    const value = scanValue(data);
+    const value = this.#requestScanner.scan(data);
     if (value === null) return null;
 
     // The server does not respond to an empty array.
@@ -108,7 +110,7 @@ class RedisParser implements ConnectionParser {
   }
 
   parseServerData(data: Buffer): ServerFrame | null {
-    const value = scanValue(data);
+    const value = this.#responseScanner.scan(data);
     if (value === null) return null;
 
     const { length, elements, count } = value;
@@ -169,42 +171,61 @@ function classifyCommand(command: string): RequestKind {
   return hasFlag(command, 'readonly') ? 'read' : 'other';
 }
 
-/** Finds the end of the first value in the data. Returns null if that value is incomplete. */
-function scanValue(data: Buffer): Value | null {
-  const elements: Buffer[] = [];
-  let lastElement: Buffer | undefined;
-  let count = 0;
-  let offset = 0;
+/** Finds the end of one value after another. It remembers its progress, so that a long array is scanned only once. */
+class ValueScanner {
+  #value = createEmptyValue();
+  #remainingValueCount = 1;
 
-  for (let remainingValueCount = 1; remainingValueCount > 0; remainingValueCount -= 1) {
-    const lineEnd = data.indexOf('\r\n', offset);
-    if (lineEnd === -1) return null;
+  /** Returns the first value in the data, or null if that value is incomplete. */
+  scan(data: Buffer): Value | null {
+    while (this.#remainingValueCount > 0) {
+      if (!this.#scanElement(data)) return null;
+    }
 
-    const type = data.toString('latin1', offset, offset + 1);
-    const line = data.subarray(offset + 1, lineEnd);
-    const isOutermost = offset === 0;
-    offset = lineEnd + 2;
+    const value = this.#value;
+    this.#value = createEmptyValue();
+    this.#remainingValueCount = 1;
+    return value;
+  }
+
+  /** Consumes a string, a number or the header of an array. Returns false if it is incomplete. */
+  #scanElement(data: Buffer): boolean {
+    const value = this.#value;
+    const lineEnd = data.indexOf('\r\n', value.length);
+    if (lineEnd === -1) return false;
+
+    const type = data.toString('latin1', value.length, value.length + 1);
+    let element = data.subarray(value.length + 1, lineEnd);
+    let end = lineEnd + 2;
 
     const valuesPerElement = VALUES_PER_ELEMENT[type];
     if (valuesPerElement !== undefined) {
-      const elementCount = Math.max(0, parseSize(line));
-      if (isOutermost) count = elementCount;
-      remainingValueCount += valuesPerElement * elementCount;
-      continue;
+      const elementCount = Math.max(0, parseSize(element));
+      if (value.length === 0) value.count = elementCount;
+      this.#remainingValueCount += valuesPerElement * elementCount - 1;
+      value.length = end;
+      return true;
     }
 
-    lastElement = line;
-    if (STRING_TYPES.includes(type) && parseSize(line) >= 0) {
-      const end = offset + parseSize(line);
-      lastElement = data.subarray(offset, end);
-      offset = end + 2;
-      if (offset > data.length) return null;
-    } else if (!STRING_TYPES.includes(type) && !LINE_TYPES.includes(type)) {
+    if (!STRING_TYPES.includes(type) && !LINE_TYPES.includes(type))
       throw new SyntaxError('a value has an unknown type');
+    const stringLength = STRING_TYPES.includes(type) ? parseSize(element) : -1;
+    if (stringLength >= 0) {
+      element = data.subarray(end, end + stringLength);
+      end += stringLength + 2;
+      if (end > data.length) return false;
     }
-    if (elements.length < MAX_KEPT_ELEMENTS) elements.push(lastElement);
+
+    if (value.elements.length < MAX_KEPT_ELEMENTS) value.elements.push(element);
+    value.lastElement = element;
+    value.length = end;
+    this.#remainingValueCount -= 1;
+    return true;
   }
-  return { length: offset, elements, lastElement, count };
+}
+
+function createEmptyValue(): Value {
+  return { length: 0, elements: [], lastElement: undefined, count: 0 };
 }
 
 /** The size -1 stands for null. */

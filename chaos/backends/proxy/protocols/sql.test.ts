@@ -53,9 +53,30 @@ it.each(['postgresql', 'mysql'] as const)('puts no value into a name or an examp
         dialect,
       );
 
-      expect(statements).toMatchObject([
-        { name: 'UPDATE users', example: 'update users set password = ? where id = ?' },
-      ]);
+      expect(statements).toMatchObject([{ name: 'UPDATE users' }]);
+      expect([undefined, 'update users set password = ? where id = ?']).toContain(statements[0]?.example);
     }),
   );
+});
+
+it('shows a statement without its values', () => {
+  expect(parseSql("select a\n from b where c = 'd' and e = $1", 'postgresql')).toMatchObject([
+    { example: 'select a from b where c = ? and e = ?' },
+  ]);
+});
+
+it.each([
+  ['mysql', "UPDATE u --\tdon't log\nSET pw='hunter2'"],
+  ['mysql', "UPDATE u SET dir='C:\\', pw='hunter2'"],
+  ['postgresql', "SELECT 1 /* a /* b */ don't */, 'hunter2'"],
+  ['postgresql', 'SET app.token = "hunter2"'],
+  ['postgresql', 'SELECT $é$hunter2$é$'],
+] as const)('reveals no value of the %s statement %j', (dialect, text) => {
+  expect(JSON.stringify(parseSql(text, dialect))).not.toContain('hunter2');
+});
+
+it('examines only the beginning of a bulk insert, and does not take it for a plain insert', () => {
+  const text = `insert into t values ${'(1,2,3),'.repeat(1_000_000)}(4,5,6) on duplicate key update a = 1`;
+
+  expect(parseSql(text, 'mysql')).toMatchObject([{ name: 'INSERT INTO t', effect: null }]);
 });

@@ -18,8 +18,8 @@ export interface SqlStatement {
   readonly table: string;
   /** What the statement does to the rows of `table`. It is null for an update, an upsert and a read. */
   readonly effect: 'insert' | 'remove' | null;
-  /** The beginning of the statement, with a `?` for each literal. */
-  readonly example: string;
+  /** The beginning of a read or a write, with a `?` for each literal. It is absent if a value might remain in it. */
+  readonly example?: string;
 }
 
 /** A statement that a request executes, together with a hash of its text and its parameters. */
@@ -37,6 +37,8 @@ interface Token {
   /** The number of open parentheses. */
   readonly depth: number;
   readonly followsSpace: boolean;
+  /** Whether the server may split the text differently, so that a literal could be taken for a name. */
+  readonly isDoubtful: boolean;
 }
 
 /** Each pattern matches one token. An unterminated comment or literal extends to the end of the text. */
@@ -47,13 +49,13 @@ const TOKEN_PATTERNS: Readonly<Record<SqlDialect, RegExp>> = {
     literals: [
       /[eE]'[^'\\]*(?:(?:\\[^]|'')[^'\\]*)*'?/,
       /'[^']*(?:''[^']*)*'?/,
-      /(?<tag>\$(?:[A-Za-z_]\w*)?\$)[^]*?(?:\k<tag>|$)/,
+      /(?<tag>\$(?:[A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$)[^]*?(?:\k<tag>|$)/,
       /\$\d+/,
     ],
     quotedName: /"[^"]*"?/,
   }),
   mysql: createTokenPattern({
-    comment: /(?:-- |#).*/,
+    comment: /(?:--(?=\s)|#).*/,
     literals: [/'[^'\\]*(?:(?:\\[^]|'')[^'\\]*)*'?/, /"[^"\\]*(?:\\[^][^"\\]*)*"?/],
     quotedName: /`[^`]*`?/,
   }),
@@ -86,6 +88,10 @@ const TYPES_BY_VERB = new Map<string, SqlStatement['type']>([
   ['ROLLBACK', 'rollback'],
   ['ABORT', 'rollback'],
 ]);
+/** Only this much of a text is examined, so that a bulk insert costs little time and memory. */
+const MAX_PARSED_CHARS = 65_536;
+/** A table's name, with its modifiers and its schema, has at most this many tokens. */
+const MAX_TABLE_TOKENS = 12;
 const MAX_EXAMPLE_CHARS = 300;
 const MAX_TABLE_NAME_CHARS = 100;
 /** A transaction's further writes are not compared, so that a bulk load cannot fill the proxy's memory. */
@@ -93,15 +99,25 @@ const MAX_WRITES_PER_TRANSACTION = 1_000;
 
 /** Splits a text at its semicolons, and describes each statement. */
 export function parseSql(text: string, dialect: SqlDialect): readonly SqlStatement[] {
+  const tokens = [...tokenize(text.slice(0, MAX_PARSED_CHARS), dialect)];
   const tokensByStatement: Token[][] = [[]];
-  for (const token of tokenize(text, dialect)) {
+  for (const token of tokens) {
     if (token.text === ';' && !token.isName) tokensByStatement.push([]);
     else tokensByStatement.at(-1)?.push(token);
   }
 
+  const mayRevealValue = tokens.some(({ isDoubtful }) => isDoubtful);
   return tokensByStatement
-    .filter((tokens) => tokens.length > 0)
-    .map((tokens) => ({ ...classifyStatement(tokens), example: formatExample(tokens) }));
+    .filter((statementTokens) => statementTokens.length > 0)
+    .map((statementTokens): SqlStatement => {
+      const statement = classifyStatement(statementTokens);
+      // The rest of a long text may turn an insert into an upsert, or may roll it back.
+      const effect =
+        text.length > MAX_PARSED_CHARS && statement.effect === 'insert' ? null : statement.effect;
+      // Statements such as SET and CREATE USER also take values without quotes.
+      const hasExample = !mayRevealValue && (statement.type === 'read' || statement.table !== '');
+      return { ...statement, effect, ...(hasExample ? { example: formatExample(statementTokens) } : {}) };
+    });
 }
 
 /** Pairs each statement with a hash of `sources`, which are the text and the parameters of the statements. */
@@ -146,7 +162,8 @@ export class SqlRequestNamer {
     const { name, type, example } = statement;
     if (type === 'commit' && earlierWriteName !== null)
       return { name: `${name} after ${earlierWriteName}`, kind: 'write' };
-    return { name, kind: type === 'write' || type === 'read' ? type : 'other', example };
+    const kind = type === 'write' || type === 'read' ? type : 'other';
+    return example === undefined ? { name, kind } : { name, kind, example };
   }
 }
 
@@ -218,11 +235,13 @@ function createTokenPattern(patterns: {
 function* tokenize(text: string, dialect: SqlDialect): Generator<Token> {
   let depth = 0;
   let followsSpace = false;
+  let followsNestedComment = false;
 
   for (const match of text.matchAll(TOKEN_PATTERNS[dialect])) {
     const { space, literal, quotedName, word } = match.groups ?? {};
     if (space !== undefined) {
       followsSpace = true;
+      followsNestedComment ||= space.includes('/*', 2);
       continue;
     }
 
@@ -235,6 +254,8 @@ function* tokenize(text: string, dialect: SqlDialect): Generator<Token> {
       isName: name !== undefined,
       depth,
       followsSpace,
+      // A setting decides whether a backslash escapes a quote, and only PostgreSQL nests comments.
+      isDoubtful: followsNestedComment || (literal !== undefined && /\\['"]/.test(literal)),
     };
     if (match[0] === '(') depth += 1;
     followsSpace = false;
@@ -304,7 +325,7 @@ function nameQuery(tokens: readonly Token[]): string {
     if (keyword === 'SELECT') queryDepths.add(depth);
     if (keyword !== 'FROM' || !queryDepths.has(depth) || tokens[index - 1]?.keyword === 'DISTINCT') continue;
 
-    const table = readTableName(tokens.slice(index + 1));
+    const table = readTableName(tokens.slice(index + 1, index + 1 + MAX_TABLE_TOKENS));
     if (table !== '') return joinWords('SELECT FROM', table, isLocking ? 'FOR UPDATE' : '');
   }
 
