@@ -8,8 +8,7 @@ export interface StepTiming {
    */
   readonly after?: Duration;
   /**
-   * The step starts this long after the system last recovered from its faults. Unlike with `after`, the step does not
-   * wait for earlier faults to end, so faults can overlap.
+   * The step starts this long after the system last recovered from its faults. Unlike with `after`, the step does not wait for earlier faults to end, so faults can overlap.
    */
   readonly at?: Duration;
   /**
@@ -68,8 +67,7 @@ interface IsolateStep {
    */
   readonly how?: 'drop' | 'reset';
   /**
-   * `in` drops only packets to the selected nodes, and `out` only packets from them. By default, both directions are
-   * cut.
+   * `in` drops only packets to the selected nodes, and `out` only packets from them. By default, both directions are cut.
    */
   readonly direction?: 'in' | 'out';
 }
@@ -167,8 +165,7 @@ interface LatencyStep {
 interface LinkStep {
   readonly link: NodeSelector;
   /**
-   * Only connections that these services or nodes open are affected. The name `test` stands for the test process. By
-   * default, all connections are affected.
+   * Only connections that these services or nodes open are affected. The name `test` stands for the test process. By default, all connections are affected.
    */
   readonly from?: string | readonly string[];
   /**
@@ -207,8 +204,7 @@ interface LinkStep {
    */
   readonly 'slow-close'?: Duration;
   /**
-   * The request, the response or the second half of the response is lost, and the connection is closed. With
-   * `connection`, the response arrives, and the connection is closed right after it.
+   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it.
    */
   readonly lose?: 'request' | 'response' | 'half-response' | 'connection';
   /**
@@ -220,8 +216,7 @@ interface LinkStep {
    */
   readonly status?: number;
   /**
-   * A database does not execute the request, and returns this error. Only requests to which a real server could return
-   * the error are affected.
+   * A database does not execute the request, and returns this error. Only requests to which a real server could return the error are affected.
    */
   readonly error?:
     | 'deadlock'
@@ -235,9 +230,7 @@ interface LinkStep {
    */
   readonly jitter?: Duration;
   /**
-   * For most effects, this is the direction that the fault affects (default: both). For `delay` and `status`, it is the
-   * moment at which the fault acts: before the server handles the request (`request`, the default) or afterwards
-   * (`response`).
+   * For most effects, this is the direction that the fault affects (default: both). For `delay` and `status`, it is the moment at which the fault acts: before the server handles the request (`request`, the default) or afterwards (`response`).
    */
   readonly on?: 'request' | 'response';
   /**
@@ -411,8 +404,7 @@ interface StartUpStep {
    */
   readonly bytes?: number;
   /**
-   * The request, the response or the second half of the response is lost, and the connection is closed. With
-   * `connection`, the response arrives, and the connection is closed right after it.
+   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it.
    */
   readonly lose?: 'request' | 'response' | 'half-response' | 'connection';
   /**
@@ -445,8 +437,7 @@ interface StartUpStep {
 interface CorruptStep {
   readonly corrupt: NodeSelector;
   /**
-   * The largest file in the state directory that matches this path or pattern is damaged. By default, every file
-   * matches.
+   * The largest file in the state directory that matches this path or pattern is damaged. By default, every file matches.
    */
   readonly file?: string;
   /**

@@ -33,6 +33,17 @@ function problemsOf(text: string): readonly string[] {
   }
 }
 
+it('refuses a protocol that a proxy could not load, and names its file', async () => {
+  const directory = newDirectory();
+  writeFileSync(path.join(directory, 'own.mjs'), "import './helper.mjs';");
+
+  const description = readTargetDescription(path.join(directory, 't.yml'), `${SHOP}protocols: [own.mjs]`);
+
+  await expect(description).rejects.toThrow(
+    /own\.mjs: this is not a protocol, because it cannot be imported/,
+  );
+});
+
 describe('the file of a target', () => {
   it.each([
     ['replicas: 2', 'replicas: two', 't.yml:5: services.web.replicas: '],

@@ -59,6 +59,16 @@ describe('in a shared project', () => {
     await expect(lab).toPass();
   });
 
+  it('a statement fails with an error of the database', async () => {
+    const lab = await shop.start();
+    last = lab;
+    await (await lab.link('api', 'db').error('deadlock', { request: 'INSERT INTO orders' })).heal();
+    await lab.run([{ link: 'redis', from: 'worker', error: 'read-only' }]);
+
+    expect(await lab.node('db').logs()).toContain('an error that the chaos lab has injected');
+    await expect(lab).toPass();
+  });
+
   it('a clock jumps, and hogs run', async () => {
     const lab = await shop.start();
     last = lab;
@@ -158,4 +168,25 @@ it('`target check` says which faults a service cannot take, and refuses a scenar
     'has a fixed IP address',
   );
   await docker(['rmi', 'aethel-target/empty']);
+});
+
+it("a target's own protocol names the requests in the proxy's container", async () => {
+  const protocolFile = path.join(scratch, 'protocol.mjs');
+  writeFileSync(
+    protocolFile,
+    `export default {
+      name: 'own',
+      recognize: (data) => data.includes('GET /products'),
+      createParser: () => ({
+        parseClientData: ({ length }) => ({ length, request: { name: 'browse', kind: 'read' } }),
+        parseServerData: ({ length }) => ({ length }),
+      }),
+    };`,
+  );
+  const builder = Lab.target(path.join(SHOP, 'target.yml')).resultsIn(scratch);
+  const lab = await builder.use({ protocols: [protocolFile] }).start();
+
+  await (await lab.link('proxy', 'api').loseRequest({ request: 'browse' })).heal();
+
+  await expect(lab).toPass();
 });

@@ -22,7 +22,7 @@ export const http2: WireProtocol = {
     if (!PREFACE.subarray(0, data.length).equals(data.subarray(0, PREFACE.length))) return false;
     return data.length < PREFACE.length ? null : true;
   },
-  createParser: () => new Http2Parser(),
+  createParser: () => new H2Parser(),
 };
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
@@ -51,7 +51,7 @@ interface Http2Frame {
   readonly payload: Buffer;
 }
 
-class Http2Parser implements ConnectionParser {
+class H2Parser implements ConnectionParser {
   readonly #exchangesByStream = new Map<number, HttpExchange>();
   readonly #requestDecoder = hpack.decompressor.create(HEADER_TABLE);
   readonly #responseDecoder = hpack.decompressor.create(HEADER_TABLE);
