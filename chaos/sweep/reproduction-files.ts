@@ -12,7 +12,11 @@ import { WARM_UP_MS } from './run-factory.ts';
 import { isBug } from './state.ts';
 import type { SweepFinding } from './state.ts';
 import type { TrialRunner } from './trial-runner.ts';
-import type { SweepVariants } from './trials.ts';
+import { repeatTrial } from './trials.ts';
+import type { SweepVariants, Trial } from './trials.ts';
+
+/** With three connections, this many faults miss a particular one in about one run of twenty-five. */
+const HANDSHAKE_REPETITIONS = 8;
 
 export interface ReproductionOptions {
   readonly target: Target;
@@ -38,7 +42,7 @@ export function writeReproduction(
     return ['No test was written, because no steps are known to cause this on a new project.'];
 
   const { target, nodes, outputDirectory, targetFile } = options;
-  const scenario = runner.toScenario(reproduction.steps);
+  const scenario = runner.toScenario(repeatIfHandshake(reproduction.steps));
   const steps = addPauses(scenario.steps);
   const inlineSteps = `steps: ${formatAsCode(steps)}`;
   if (outputDirectory === null) return [inlineSteps];
@@ -57,6 +61,16 @@ export function writeReproduction(
   } catch (error) {
     return [`the test for this finding could not be written: ${getErrorMessage(error)}`, inlineSteps];
   }
+}
+
+/**
+ * A fault on a handshake hits the connection that happens to open first, but a bug may need a particular connection of
+ * several. The test therefore repeats such a fault, however reliably it has failed during the sweep.
+ */
+function repeatIfHandshake(trials: readonly Trial[]): readonly Trial[] {
+  const [trial] = trials;
+  const isSingleHandshake = trials.length === 1 && trial?.point.aim['fresh'] === true;
+  return isSingleHandshake ? repeatTrial(trial, HANDSHAKE_REPETITIONS) : trials;
 }
 
 /** Gives the steps the pause that the sweep makes before a fault. Identical steps become one step that repeats. */

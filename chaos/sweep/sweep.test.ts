@@ -415,6 +415,7 @@ describe('a test for a finding', () => {
       failAt(/^lose a$/, 'stays-up'),
       /^steps: .*lose: 'request'/,
     ],
+    ['repeats a fault on a handshake', failAt(/^lose login$/, 'stays-up'), /fresh: true.*times: 8/],
     [
       'is not offered if the failure never recurred',
       failOnce('no-duplicates', 'passed'),
@@ -443,7 +444,8 @@ describe('a test for a finding', () => {
         commonFields: {},
       }),
     };
-    const state = createSweepState([createMessagePoint('a'), SERVICE_POINT]);
+    const handshakePoint = { ...createMessagePoint('login'), aim: { fresh: true } };
+    const state = createSweepState([createMessagePoint('a'), handshakePoint, SERVICE_POINT]);
     await sweepModel(model, { state });
 
     const lines = state.findings.flatMap((finding) =>
