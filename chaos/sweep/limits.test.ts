@@ -76,7 +76,7 @@ it.each([
 it.each([
   [7, 8],
   [2, 4],
-  [0, 2],
+  [0, 1],
 ])(
   'leaves room for other programs: with %i of 8 cores idle, it allows %i copies',
   (idleCoreCount, copyCount) => {

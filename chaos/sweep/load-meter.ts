@@ -17,8 +17,6 @@ export interface EngineResources {
 const OVERHEAD_FACTOR = 1.3;
 /** Even an idle copy needs this share of a core, because its containers are started, restarted and checked. */
 const MIN_CORES_PER_COPY = 0.25;
-/** Trials mostly wait, so this many copies pay off even if other programs keep all cores busy. */
-const MIN_COPIES_ON_BUSY_MACHINE = 2;
 /** An estimate for one node together with its sidecar and its proxy. */
 const MEMORY_PER_NODE_BYTES = 300 * 2 ** 20;
 const USABLE_MEMORY_SHARE = 0.5;
@@ -66,7 +64,8 @@ export function computeCopyLimit(
   nodeCount: number,
 ): number {
   const coresPerCopy = Math.max(MIN_CORES_PER_COPY, OVERHEAD_FACTOR * usedCores);
-  const freeCoreLimit = Math.max(MIN_COPIES_ON_BUSY_MACHINE, 1 + idleCoreCount / coresPerCopy);
+  // Each further copy needs idle cores. Copies that starve each other run into their own timeouts.
+  const freeCoreLimit = 1 + idleCoreCount / coresPerCopy;
   const processorLimit = Math.min(coreCount / coresPerCopy, freeCoreLimit);
   const memoryLimit = (USABLE_MEMORY_SHARE * memoryBytes) / (nodeCount * MEMORY_PER_NODE_BYTES);
   return Math.max(1, Math.floor(Math.min(processorLimit, memoryLimit, MAX_COPIES)));

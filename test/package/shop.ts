@@ -25,7 +25,7 @@ export function useShop(): Project {
 /** Each loop has a session of its own, because Linux shares the processor by session. */
 export async function besideBusyLoops<T>(count: number, work: () => Promise<T>): Promise<T> {
   const loops = Array.from({ length: count }, () =>
-    spawn('timeout', ['3600', 'sh', '-c', 'while :; do :; done'], { detached: true, stdio: 'ignore' }),
+    spawn('timeout', ['5400', 'sh', '-c', 'while :; do :; done'], { detached: true, stdio: 'ignore' }),
   );
   try {
     return await work();

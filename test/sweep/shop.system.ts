@@ -4,7 +4,7 @@ import { besideBusyLoops, useShop } from '../package/shop.ts';
 import { docker } from '../../chaos/test/support/docker.ts';
 
 const SWEEP = 'aethel-chaos sweep --target target.yml';
-const LIMIT_MS = 3_600_000;
+const LIMIT_MS = 5_400_000;
 /** By bug: its finding. The two others need a claim on latency, and a slow call with `graceful-stop`. */
 const FINDINGS = {
   'idle-error': /^Crash: (api|worker) exits/m,
