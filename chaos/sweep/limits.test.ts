@@ -69,7 +69,10 @@ it.each([
   ['an engine with little memory', 8, 4, 0.01, 2],
 ])('limits the copies for %s', (_situation, coreCount, memoryGib, usedCores, copyCount) => {
   expect(
-    computeCopyLimit({ coreCount, idleCoreCount: coreCount, memoryBytes: memoryGib * GIB }, usedCores, 3),
+    computeCopyLimit(
+      { coreCount, idleCoreCount: coreCount, memoryBytes: memoryGib * GIB },
+      { usedCores, startCpuMs: 0, nodeCount: 3 },
+    ),
   ).toBe(copyCount);
 });
 
@@ -80,9 +83,20 @@ it.each([
 ])(
   'leaves room for other programs: with %i of 8 cores idle, it allows %i copies',
   (idleCoreCount, copyCount) => {
-    expect(computeCopyLimit({ coreCount: 8, idleCoreCount, memoryBytes: 64 * GIB }, 0.5, 3)).toBe(copyCount);
+    expect(
+      computeCopyLimit(
+        { coreCount: 8, idleCoreCount, memoryBytes: 64 * GIB },
+        { usedCores: 0.5, startCpuMs: 0, nodeCount: 3 },
+      ),
+    ).toBe(copyCount);
   },
 );
+
+it('runs few copies of an idle project whose start is expensive', () => {
+  const engine = { coreCount: 2, idleCoreCount: 2, memoryBytes: 24 * GIB };
+
+  expect(computeCopyLimit(engine, { usedCores: 0.01, startCpuMs: 8_000, nodeCount: 3 })).toBe(2);
+});
 
 it('takes an open call for hanging only once a later one has succeeded', () => {
   const history = new History(null);

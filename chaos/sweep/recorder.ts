@@ -333,7 +333,9 @@ export class Recorder {
 
     const omissions: string[] = [];
     if (messages.omittedCount > 0)
-      omissions.push(`${messages.omittedCount} types of message that occurred only rarely`);
+      omissions.push(
+        `${messages.omittedCount} types of message that were rare, or the least frequent of many on their link`,
+      );
     for (const linkName of listUnparsedLinks(requests, layout))
       omissions.push(
         `errors of the server and repeated writes on [${linkName}], whose traffic is encrypted or in a protocol ` +

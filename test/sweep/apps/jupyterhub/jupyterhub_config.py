@@ -1,0 +1,12 @@
+# A hub that keeps its state in PostgreSQL, and whose users a service manages through the REST API.
+import os
+
+c = get_config()
+c.JupyterHub.db_url = os.environ['DATABASE_URL']
+
+# The default authenticator refuses users that have no account in the operating system.
+c.JupyterHub.authenticator_class = 'dummy'
+c.JupyterHub.spawner_class = 'simple'
+
+c.JupyterHub.services = [{'name': 'workload', 'api_token': 'example-service-token'}]
+c.JupyterHub.load_roles = [{'name': 'user-admin', 'scopes': ['admin:users'], 'services': ['workload']}]
