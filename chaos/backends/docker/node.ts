@@ -640,6 +640,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     this.#refuseUnpausedStartDuringPartition();
     await this.#waitForNetworkOwner();
 
+    // After several exits in a row, the engine waits up to a minute before it applies a restart policy. It ignores a
+    // start during that time, unless a stop has cancelled the pending restart.
+    if (this.#isRestarting) await this.#container.stop().catch(ignoreWrongStateError);
+
     const launchedAt = Date.now();
     await this.#container.start().catch(ignoreWrongStateError);
     // The engine resets its restart count when a container is started on request.

@@ -183,8 +183,17 @@ it("a target's own protocol names the requests in the proxy's container", async 
       }),
     };`,
   );
-  const builder = Lab.target(path.join(SHOP, 'target.yml')).resultsIn(scratch);
-  const lab = await builder.use({ protocols: [protocolFile] }).start();
+  const targetFile = path.join(scratch, 'own-protocol.yml');
+  const target = {
+    name: 'shop',
+    compose: [path.join(SHOP, 'compose.yml')],
+    services: { proxy: { ports: { http: 80 } }, api: { ports: { api: 3000 } } },
+    clients: { port: 'http' },
+    steady: { http: 'GET /products' },
+    protocols: [protocolFile],
+  };
+  writeFileSync(targetFile, JSON.stringify(target));
+  const lab = await Lab.target(targetFile).resultsIn(scratch).start();
 
   await (await lab.link('proxy', 'api').loseRequest({ request: 'browse' })).heal();
 
