@@ -22,6 +22,8 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   'everything that was accepted is processed in the end': 'tudo o que foi aceito é processado no final',
   'the calls need the services that had faults': 'as chamadas precisam dos serviços que sofreram falhas',
   'no assertion of the command fails': 'nenhuma asserção do comando falha',
+  'no insert is committed again after its response was lost':
+    'nenhuma inserção é confirmada de novo depois que sua resposta se perdeu',
   'every call ends': 'toda chamada termina',
   'no call that began before a graceful stop fails':
     'nenhuma chamada iniciada antes de uma parada ordenada falha',
