@@ -17,6 +17,7 @@ import type { Verb } from '../core/scenario/verb.ts';
 import { LONG_FAULT_MS } from '../core/search/variants.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
+import { toWildcardSource } from '../core/util/wildcard.ts';
 import { SERVER_ERRORS } from '../core/wire-protocol.ts';
 import type { ServerError } from '../core/wire-protocol.ts';
 import { requireCapability } from './parts/required-capability.ts';
@@ -527,8 +528,7 @@ function createRequestPatterns({ match, http }: LinkOptions): readonly RegExp[] 
  * line of such an HTTP request, with or without a query string.
  */
 function toRequestLinePattern(httpFilter: string): string {
-  const escaped = httpFilter.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&');
-  const methodAndPath = escaped.replaceAll('*', '\\S*');
+  const methodAndPath = toWildcardSource(httpFilter, '\\S*');
   return `^${methodAndPath}(\\?\\S*)? HTTP/(1\\.[01]|2)\\r\\n`;
 }
 

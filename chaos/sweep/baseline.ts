@@ -4,6 +4,8 @@
  */
 import { z } from 'zod';
 import { parseText, readText } from '../core/util/files.ts';
+import { toWildcardSource } from '../core/util/wildcard.ts';
+import { isBug } from './state.ts';
 import type { FailureEvidence, SweepFinding } from './state.ts';
 import { getTrialKey } from './trials.ts';
 import type { Trial } from './trials.ts';
@@ -69,6 +71,11 @@ export class Baseline {
     return this.covers(finding.evidence, listFailedTrials(finding));
   }
 
+  /** Returns whether the finding is more than a suspicion, and is not accepted. */
+  isNewBug(finding: SweepFinding): boolean {
+    return isBug(finding) && !this.accepts(finding);
+  }
+
   /** Returns the keys of the trials that belong to the accepted findings among these. */
   listAcceptedKeys(findings: readonly SweepFinding[]): ReadonlySet<string> {
     const acceptedFindings = findings.filter((finding) => this.accepts(finding));
@@ -82,10 +89,8 @@ export function listFailedTrials({ reproduction, suspects, similarTrials }: Swee
 }
 
 export function coversTrial({ points, faults }: AcceptedFinding, { point, variant }: Trial): boolean {
-  const isMatch = (pattern: string): boolean => {
-    const parts = pattern.split('*').map((part) => part.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&'));
-    return new RegExp(`^${parts.join('.*')}$`, 's').test(point.name);
-  };
+  const isMatch = (pattern: string): boolean =>
+    new RegExp(`^${toWildcardSource(pattern, '.*')}$`, 's').test(point.name);
   return points.some(isMatch) && (faults?.includes(variant) ?? true);
 }
 

@@ -38,7 +38,7 @@ import { writeReproduction } from './reproduction-files.ts';
 import type { ReproductionOptions } from './reproduction-files.ts';
 import type { SweepRunSettings } from './run-factory.ts';
 import type { SweepFinding } from './state.ts';
-import { isBug, SWEEP_STATE_VERSION, SweepState } from './state.ts';
+import { SWEEP_STATE_VERSION, SweepState } from './state.ts';
 import { createSweepSummary, summarizeTrials } from './summary.ts';
 import type { SweepSummary } from './summary.ts';
 import { formatTrialCounts } from './sweep-report.ts';
@@ -311,7 +311,7 @@ class SweepCommand {
 
   #listNewBugs(): readonly SweepFinding[] {
     const findings = this.#search?.state.findings ?? [];
-    return findings.filter((finding) => isBug(finding) && !this.#baseline.accepts(finding));
+    return findings.filter((finding) => this.#baseline.isNewBug(finding));
   }
 
   #writeReport({ hasLeftovers }: { readonly hasLeftovers: boolean }): SweepResult {

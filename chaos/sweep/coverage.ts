@@ -5,7 +5,6 @@
 import { REPEATED_WRITES_CLAIM } from '../compose/repeated-writes.ts';
 import { POINT_KINDS } from '../core/search/variants.ts';
 import type { PointKind } from '../core/search/variants.ts';
-import { isBug } from './state.ts';
 import type { TrialOutcome } from './state.ts';
 import { getTrialKey } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
@@ -60,7 +59,7 @@ export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
 /** Lists the trials that have neither passed nor failed, each with the reason and with what the user can do. */
 export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
   const { state, variants, acceptedPoints, baseline } = coverage;
-  const newBugs = state.findings.filter((finding) => isBug(finding) && !baseline.accepts(finding));
+  const newBugs = state.findings.filter((finding) => baseline.isNewBug(finding));
   const explainedCheckers = newBugs.map(({ evidence }) => evidence.checker);
   const strayFailureTexts = state.strayFailures
     .filter(({ checker }) => !explainedCheckers.includes(checker))

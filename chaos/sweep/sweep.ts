@@ -466,7 +466,7 @@ export class Sweep {
     }
     if (this.#isStopped) {
       // The failure can no longer be examined, but it must keep the sweep from passing.
-      if (!this.#state.findings.some((finding) => this.#isNewBug(finding)))
+      if (!this.#state.findings.some((finding) => this.#options.baseline.isNewBug(finding)))
         this.#recordStrayFailure(suspects, toStrayFailure(evidence));
       throw new Error('the sweep has stopped');
     }
@@ -567,11 +567,12 @@ export class Sweep {
       for (const suspect of clearedSuspects) this.#setOutcome(suspect, { status: 'passed' });
     }
 
-    if (this.#options.failFast && state.findings.includes(finding) && this.#isNewBug(finding)) this.#stop();
-  }
-
-  #isNewBug(finding: SweepFinding): boolean {
-    return isBug(finding) && !this.#options.baseline.accepts(finding);
+    if (
+      this.#options.failFast &&
+      state.findings.includes(finding) &&
+      this.#options.baseline.isNewBug(finding)
+    )
+      this.#stop();
   }
 
   #countAttempt(key: string): void {
