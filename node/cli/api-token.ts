@@ -6,7 +6,7 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { realFileSystem } from '../config/exposure.ts';
 import { readSecret } from '../config/secrets.ts';
-import type { Env } from '../config/values.ts';
+import type { Env } from '../system/env.ts';
 import { KeygenError } from '../errors.ts';
 import { ensureKeyFile, describeFileError, type KeygenOutcome } from './keygen.ts';
 import { replaceFile } from '../system/files.ts';

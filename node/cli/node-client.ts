@@ -8,9 +8,8 @@ import { request as requestHttp, type IncomingMessage, type OutgoingHttpHeaders 
 import { request as requestHttps } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
 import { getErrorCode, CommandError, EXIT_CODE, getErrorMessage, RefusedError } from '../errors.ts';
-import { HTTP_PROXY_AUTHENTICATION_REQUIRED } from '../system/network/proxy-login.ts';
+import { HTTP_PROXY_AUTHENTICATION_REQUIRED, LOGIN_REFUSED_CODE } from '../system/network/proxy-login.ts';
 import { createSocketPool, NO_PROXIES, type Proxies } from '../system/network/socket-pool.ts';
-import { LOGIN_REFUSED_CODE } from '../system/network/tunnel-agent.ts';
 
 /** A response of the node, with its body as text. */
 export interface NodeResponse {

@@ -4,7 +4,7 @@ import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { loadConfig } from './config.ts';
 import { describeApiAccess } from './access.ts';
 import { OWNER_ONLY_EXPOSURE } from './exposure.ts';
-import type { Env } from './values.ts';
+import type { Env } from '../system/env.ts';
 
 const LIST = { AETHEL_API_TOKENS_FILE: 'api.tokens' };
 const ONE = { AETHEL_API_TOKEN: 'f1c9-7ab2-44de-90b3' };

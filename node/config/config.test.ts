@@ -7,7 +7,7 @@ import { ConfigError, formatConfigProblem } from '../errors.ts';
 import { resolveClientLimits } from '../http/admission/limits.ts';
 import type { Config, ConfigInspection } from './config.ts';
 import { OWNER_ONLY_EXPOSURE, type FileExposure, type ConfigFileSystem } from './exposure.ts';
-import type { Env } from './values.ts';
+import type { Env } from '../system/env.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 
 const PEER = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN';

@@ -38,7 +38,8 @@ import {
 import { checkTestSettings, type TestConfig } from './test-settings.ts';
 import { readTls, type CertificateValidity, type TlsFiles } from './tls.ts';
 import { readTokens } from './token-file.ts';
-import { redactValue, type ProblemReporter, type Env } from './values.ts';
+import { redactValue, type ProblemReporter } from './values.ts';
+import type { Env } from '../system/env.ts';
 import { ALL_VARIABLE_NAMES, VariablesSchema } from './variables.ts';
 import { getErrorCode, ConfigError, type ConfigProblem } from '../errors.ts';
 import type { ApiTokens } from '../http/auth/tokens.ts';

@@ -7,7 +7,8 @@ import { getMemoryLimitBytes, computeDefaultMaxStateBytes, computeStateCapacityB
 import { normalizeSettingName, describeJoinedSetting } from './env-file.ts';
 import { PROXY_VARIABLES } from '../system/network/proxy-variables.ts';
 import { SECRET_NAMES } from './secrets.ts';
-import { redactValue, SETTING_ASSIGNMENT_PATTERN, type ProblemReporter, type Env } from './values.ts';
+import { redactValue, SETTING_ASSIGNMENT_PATTERN, type ProblemReporter } from './values.ts';
+import type { Env } from '../system/env.ts';
 import { SETTING_NAMES, TOOLING_VARIABLE_PATTERN, VariablesSchema } from './variables.ts';
 
 /** For an unknown name, a known name is suggested if it lies within this Levenshtein distance. */

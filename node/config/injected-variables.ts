@@ -14,7 +14,7 @@
  * An injected variable may even have the name of a real setting. A service called aethel-http causes
  * AETHEL_HTTP_PORT=tcp://…, which is not the node's port.
  */
-import type { Env } from './values.ts';
+import type { Env } from '../system/env.ts';
 
 export interface FilteredEnv {
   /** The environment without the injected variables. */

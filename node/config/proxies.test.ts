@@ -1,5 +1,5 @@
 import { readProxies, type HttpPeerSettings } from './proxies.ts';
-import type { Env } from './values.ts';
+import type { Env } from '../system/env.ts';
 
 const NOBODY: HttpPeerSettings = { latticeNodes: [], isDiscovering: false };
 

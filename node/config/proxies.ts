@@ -6,7 +6,8 @@
  */
 import { parseNoProxyEntry, parseProxyUrl, splitNoProxyList } from '../system/network/proxy-variables.ts';
 import { getHost, isLoopbackHost, type Proxies } from '../system/network/socket-pool.ts';
-import { formatInvalidItems, type ProblemReporter, type Env } from './values.ts';
+import { formatInvalidItems, type ProblemReporter } from './values.ts';
+import type { Env } from '../system/env.ts';
 
 /** The settings that determine which peers the node contacts over HTTP. */
 export interface HttpPeerSettings {

@@ -12,7 +12,8 @@ import { isUtf16 } from './env-file.ts';
 import type { FileExposure, ConfigFileSystem } from './exposure.ts';
 import { isGuessable } from './secret-strength.ts';
 import { hasTwoKeySyntax, parseKeyFile, TRUNCATED_KEY_WARNING } from './key-file.ts';
-import { redactValue, describeUnreadableSecretFile, type ProblemReporter, type Env } from './values.ts';
+import { redactValue, describeUnreadableSecretFile, type ProblemReporter } from './values.ts';
+import type { Env } from '../system/env.ts';
 
 /** Settings whose values are never printed. Each may also come from the file that `<NAME>_FILE` names. */
 export const SECRET_NAMES = [

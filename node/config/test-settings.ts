@@ -2,7 +2,8 @@
  * Describes the settings that are meant only for tests, because they make a node unsafe. A node warns when one of them
  * is on, and refuses to start if one of them would override a setting that the user has made.
  */
-import type { ProblemReporter, Env } from './values.ts';
+import type { Env } from '../system/env.ts';
+import type { ProblemReporter } from './values.ts';
 
 export interface TestConfig {
   /** The seed from which the node picks unusually small limits and timeouts, or null for the normal limits. */

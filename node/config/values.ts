@@ -13,8 +13,6 @@ import * as z from 'zod';
 import { getErrorCode } from '../errors.ts';
 import { isNodeId } from '../protocol/ids.ts';
 
-/** Variables by name, as in `process.env`. */
-export type Env = Readonly<Record<string, string | undefined>>;
 /** Reports a problem or a warning about the setting `name`. The message must not contain a secret. */
 export type ProblemReporter = (name: string, message: string) => void;
 

@@ -67,14 +67,17 @@ it("adds one span to the client's trace, however many records the request writes
   expect(await json((await asked)[0])).toMatchObject({ resourceSpans: [{ scopeSpans: [{ spans }] }] });
 });
 
-it('exports through the proxy, and pauses after the proxy has refused the login', async () => {
+it.each([
+  ['http', 'POST http://collector.test:4318/v1/traces'],
+  ['https', 'CONNECT collector.test:4318'],
+])('exports to an %s:// URL through the proxy, and pauses after a refused login', async (scheme, request) => {
   const proxy = await forwardProxy();
   proxy.mood = 'wrong-password';
   const traces = new Traces(
     { clock: new HandClock() },
     {
-      url: 'http://collector.test:4318',
-      proxies: { ...NO_PROXIES, http: proxy.url },
+      url: `${scheme}://collector.test:4318`,
+      proxies: { ...NO_PROXIES, http: proxy.url, https: proxy.url },
       sampleRate: 1,
       nodeId: testIdentity(1).id,
       nodeName: 'a',
@@ -87,7 +90,7 @@ it('exports through the proxy, and pauses after the proxy has refused the login'
     traces.recordWrite(answerOf(1), 0);
     await eventually(() => traces.failure?.includes('refused the login') === true);
 
-    expect(proxy.asked).toEqual(['POST http://collector.test:4318/v1/traces']);
+    expect(proxy.asked).toEqual([request]);
   } finally {
     await proxy.end();
   }

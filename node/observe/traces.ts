@@ -25,7 +25,7 @@ import {
   type SpanOptions,
   type Tracer,
 } from '@opentelemetry/api';
-import { ExportResultCode, parseTraceParent } from '@opentelemetry/core';
+import { ExportResultCode, parseTraceParent, type ExportResult } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
 import { resourceFromAttributes } from '@opentelemetry/resources';
 import {
@@ -36,9 +36,8 @@ import {
 } from '@opentelemetry/sdk-trace';
 import type { Clock, BatchWriter, Logger, WriteOutcomeWithRoot } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { HTTP_PROXY_AUTHENTICATION_REQUIRED, ProxyLogin } from '../system/network/proxy-login.ts';
+import { ProxyLogin, type ProxiedRequestResult } from '../system/network/proxy-login.ts';
 import { createSocketPool, NO_PROXIES, type Proxies } from '../system/network/socket-pool.ts';
-import { LOGIN_REFUSED_CODE } from '../system/network/tunnel-agent.ts';
 import { VERSION } from '../version.ts';
 import { guardObserver } from './guard.ts';
 
@@ -79,6 +78,8 @@ const MAX_QUEUED_SPANS = 4_096;
  * spans within a few MB.
  */
 const MAX_LINKS_PER_SPAN = 16;
+
+const HTTP_OK = 200;
 
 const EXPORT_INTERVAL_MS = 1_000;
 
@@ -263,14 +264,22 @@ function createExporter(
 
       otlpExporter.export(spans, (result) => {
         cancelDeadline();
-        // The exporter reports an HTTP status as the error's code.
-        const errorCode: unknown = Reflect.get(result.error ?? {}, 'code');
-        if (errorCode === HTTP_PROXY_AUTHENTICATION_REQUIRED || errorCode === LOGIN_REFUSED_CODE)
-          proxyLogin?.recordOutcome('refused');
+        proxyLogin?.recordResult(toProxiedRequestResult(url, result));
         onExportEnded(timeoutMessage ?? result.error?.message ?? null);
         onResult(result);
       });
     },
     shutdown: () => otlpExporter.shutdown(),
   };
+}
+
+/**
+ * The exporter reveals neither headers nor sockets, so every 407 to an http:// request counts as a refused login. A
+ * collector that sends this status pauses only the exports to itself.
+ */
+function toProxiedRequestResult(url: string, { error }: ExportResult): ProxiedRequestResult {
+  // The exporter reports an HTTP status as the error's code.
+  const statusOrCode: unknown = error === undefined ? HTTP_OK : Reflect.get(error, 'code');
+  if (typeof statusOrCode !== 'number') return { kind: 'error', code: statusOrCode };
+  return { kind: 'response', url, status: statusOrCode, hasChallenge: true, isSocketReused: false };
 }

@@ -15,6 +15,7 @@ beforeEach(async () => {
   server = createServer((request, response) => {
     if (request.url === '/stream') response.write('first event');
     else if (request.url === '/empty') response.writeHead(204).end();
+    else if (request.url === '/lie') response.writeHead(407, { 'proxy-authenticate': 'Basic' }).end();
     else {
       response.writeHead(201, { 'x-token': request.headers.authorization ?? '' });
       void text(request).then((body) => response.end(`${request.method} ${body}`));
@@ -59,6 +60,23 @@ it('streams a response until the caller aborts', async () => {
   await expect(reader.read()).rejects.toThrow(/abort/i);
 });
 
+it("rejects with the signal's reason if the caller aborts before the response", async () => {
+  const signal = AbortSignal.abort('the reason');
+
+  const response = createProxyFetch({ HTTP_PROXY: proxy.url })(`http://node.test:${port}/`, { signal });
+
+  await expect(response).rejects.toBe('the reason');
+});
+
+it('reuses its connections to the proxy', async () => {
+  const proxyFetch = createProxyFetch({ HTTP_PROXY: proxy.url });
+
+  for (let count = 0; count < 5; count += 1) await (await proxyFetch(`http://node.test:${port}/`)).text();
+
+  // A request may begin just before the previous request has released its socket.
+  expect(proxy.open()).toBeLessThanOrEqual(2);
+});
+
 it('bypasses the proxy for the subdomains of an entry of NO_PROXY', async () => {
   const proxyFetch = createProxyFetch({ HTTP_PROXY: proxy.url, NO_PROXY: 'other.example,bank.invalid' });
 
@@ -88,6 +106,13 @@ it.each(['http', 'https'])(
     expect(proxy.asked).toHaveLength(2);
   },
 );
+
+it("returns a server's own 407, and keeps using the proxy", async () => {
+  const proxyFetch = createProxyFetch({ HTTP_PROXY: proxy.url });
+
+  expect((await proxyFetch(`http://liar.test:${port}/lie`)).status).toBe(407);
+  expect((await proxyFetch(`http://node.test:${port}/empty`)).status).toBe(204);
+});
 
 it('refuses an invalid proxy without showing its password', () => {
   expect(() => createProxyFetch({ HTTPS_PROXY: 'socks5://me:secret@proxy' })).toThrow(

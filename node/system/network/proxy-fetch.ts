@@ -11,16 +11,20 @@ import { Readable } from 'node:stream';
 import { getErrorCode } from '../../errors.ts';
 import type { Clock } from '../../ports.ts';
 import { systemClock } from '../clock.ts';
-import { HTTP_PROXY_AUTHENTICATION_REQUIRED, ProxyLogin } from './proxy-login.ts';
+import type { Env } from '../env.ts';
+import { LOGIN_REFUSED_CODE, ProxyLogin } from './proxy-login.ts';
 import {
   normalizeProxyVariables,
   parseNoProxyEntry,
   parseProxyUrl,
   splitNoProxyList,
-  type Variables,
 } from './proxy-variables.ts';
 import { createSocketPool, type Proxies, type SocketPool } from './socket-pool.ts';
-import { LOGIN_REFUSED_CODE } from './tunnel-agent.ts';
+
+interface SentRequest {
+  readonly response: IncomingMessage;
+  readonly isSocketReused: boolean;
+}
 
 /** The constructor of `Response` refuses a body for these statuses. */
 const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
@@ -35,7 +39,7 @@ const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
  *
  * @throws If HTTP_PROXY or HTTPS_PROXY is set, but is not the URL of an HTTP proxy.
  */
-export function createProxyFetch(env: Variables, clock: Clock = systemClock): typeof fetch {
+export function createProxyFetch(env: Env, clock: Clock = systemClock): typeof fetch {
   const proxies = parseProxies(env);
   const poolsByOrigin = new Map<string, SocketPool>();
   const loginsByProxy = new Map<string, ProxyLogin>();
@@ -54,7 +58,7 @@ export function createProxyFetch(env: Variables, clock: Clock = systemClock): ty
     // The signal of a `Request` stops following the caller's signal once the request is garbage-collected.
     const signal = init?.signal ?? request.signal;
     try {
-      return toFetchResponse(await sendAfterLogin(login, () => sendRequest(request, agent, signal)));
+      return toFetchResponse(await sendAfterLogin(login, request, agent, signal));
     } catch (cause) {
       signal.throwIfAborted();
       throw new TypeError('fetch failed', { cause });
@@ -68,7 +72,7 @@ export function isProxyLoginError(error: unknown): error is TypeError & { readon
 }
 
 /** As in curl, an invalid entry of NO_PROXY matches no host. */
-function parseProxies(env: Variables): Proxies {
+function parseProxies(env: Env): Proxies {
   const variables = normalizeProxyVariables(env);
   const parseVariable = (name: 'HTTP_PROXY' | 'HTTPS_PROXY'): string | null => {
     const value = variables[name]?.trim() ?? '';
@@ -87,34 +91,43 @@ function parseProxies(env: Variables): Proxies {
   return { http: parseVariable('HTTP_PROXY'), https: parseVariable('HTTPS_PROXY'), exempt };
 }
 
-/** Calls `send` when the proxy's login permits it, and records what the result shows about the login. */
+/** Sends the request when the proxy's login permits it, and records what the result shows about the login. */
 async function sendAfterLogin(
   login: ProxyLogin,
-  send: () => Promise<IncomingMessage>,
+  request: Request,
+  agent: Agent,
+  signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const createLoginError = (): Error =>
-    Object.assign(new Error(login.problem ?? 'the proxy refused the login'), { code: LOGIN_REFUSED_CODE });
-  if ((await login.waitForTurn()) !== null) throw createLoginError();
+  const loginProblem = await login.waitForTurn();
+  if (loginProblem !== null) throw createLoginError(loginProblem);
 
-  let response: IncomingMessage;
+  let sentRequest: SentRequest;
   try {
-    response = await send();
+    sentRequest = await sendRequest(request, agent, signal);
   } catch (error) {
-    const isRefused = getErrorCode(error) === LOGIN_REFUSED_CODE;
-    login.recordOutcome(isRefused ? 'refused' : 'unknown');
-    throw isRefused ? createLoginError() : error;
+    const refusal = login.recordResult({ kind: 'error', code: getErrorCode(error) });
+    throw refusal === null ? error : createLoginError(refusal);
   }
 
-  if (response.statusCode === HTTP_PROXY_AUTHENTICATION_REQUIRED) {
-    response.destroy();
-    login.recordOutcome('refused');
-    throw createLoginError();
-  }
-  login.recordOutcome('accepted');
-  return response;
+  const { response, isSocketReused } = sentRequest;
+  const refusal = login.recordResult({
+    kind: 'response',
+    url: request.url,
+    status: response.statusCode ?? 0,
+    hasChallenge: 'proxy-authenticate' in response.headers,
+    isSocketReused,
+  });
+  if (refusal === null) return response;
+
+  response.destroy();
+  throw createLoginError(refusal);
 }
 
-async function sendRequest(request: Request, agent: Agent, signal: AbortSignal): Promise<IncomingMessage> {
+function createLoginError(message: string): Error {
+  return Object.assign(new Error(message), { code: LOGIN_REFUSED_CODE });
+}
+
+async function sendRequest(request: Request, agent: Agent, signal: AbortSignal): Promise<SentRequest> {
   const body = request.body === null ? undefined : Buffer.from(await request.arrayBuffer());
   const createRequest = request.url.startsWith('https:') ? requestHttps : requestHttp;
   const headers = Object.fromEntries(request.headers);
@@ -124,7 +137,7 @@ async function sendRequest(request: Request, agent: Agent, signal: AbortSignal):
   outgoingRequest.end(body);
 
   const [response] = (await once(outgoingRequest, 'response')) as [IncomingMessage];
-  return response;
+  return { response, isSocketReused: outgoingRequest.reusedSocket };
 }
 
 function toFetchResponse(response: IncomingMessage): Response {

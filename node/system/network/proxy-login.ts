@@ -9,6 +9,25 @@ import type { Clock } from '../../ports.ts';
 
 export const HTTP_PROXY_AUTHENTICATION_REQUIRED = 407;
 
+/** The error code with which a request fails if the proxy refuses the credentials. */
+export const LOGIN_REFUSED_CODE = 'ERR_PROXY_LOGIN';
+/** The error code with which a request fails if the proxy refuses the tunnel for another reason. */
+export const TUNNEL_REFUSED_CODE = 'ERR_PROXY_TUNNEL';
+
+/** Describes how a request through a proxy has ended. */
+export type ProxiedRequestResult =
+  | { readonly kind: 'error'; readonly code: unknown }
+  | {
+      readonly kind: 'response';
+      /** The URL that was requested. An https:// URL is reached through a tunnel. */
+      readonly url: string;
+      readonly status: number;
+      /** Whether the response has the header `Proxy-Authenticate`. */
+      readonly hasChallenge: boolean;
+      /** Whether the request was sent on a connection that an earlier request had opened. */
+      readonly isSocketReused: boolean;
+    };
+
 /** With these values, there are four failed logins in the first 40 minutes, and then two per hour. */
 const FIRST_PAUSE_MS = 30_000;
 const PAUSE_GROWTH_FACTOR = 4;
@@ -47,7 +66,7 @@ export class ProxyLogin {
   }
 
   /**
-   * Waits until a request may be sent. The caller must then call `recordOutcome`.
+   * Waits until a request may be sent. The caller must then call `recordResult`.
    *
    * @returns The reason why the request must not be sent, or null if it may be sent.
    */
@@ -59,8 +78,14 @@ export class ProxyLogin {
     return problem;
   }
 
-  /** @param outcome `unknown` means that the proxy has not responded, so that nothing is known about the login. */
-  recordOutcome(outcome: 'accepted' | 'refused' | 'unknown'): void {
+  /**
+   * Records what the result of a request shows about the login.
+   *
+   * @returns The explanation for the operator if the proxy has refused this request's login, and otherwise null.
+   */
+  recordResult(result: ProxiedRequestResult): string | null {
+    const outcome = getLoginOutcome(result);
+
     // A request that began before the pause says nothing new.
     const isPaused = this.problem !== null;
     if (outcome === 'accepted' && !isPaused) {
@@ -73,6 +98,8 @@ export class ProxyLogin {
       this.#nextPauseMs = Math.min(PAUSE_GROWTH_FACTOR * this.#nextPauseMs, MAX_PAUSE_MS);
     }
     this.#trial?.end();
+
+    return outcome === 'refused' ? this.problem : null;
   }
 
   #startTrial(): void {
@@ -85,4 +112,21 @@ export class ProxyLogin {
     const cancelTimer = this.#clock.setTimer(MAX_TRIAL_MS, end);
     this.#trial = { ended, end };
   }
+}
+
+/** A target can also respond with 407, but must not be able to pause the requests to all other targets. */
+function getLoginOutcome(result: ProxiedRequestResult): 'accepted' | 'refused' | 'unknown' {
+  if (result.kind === 'error') {
+    if (result.code === LOGIN_REFUSED_CODE) return 'refused';
+    return result.code === TUNNEL_REFUSED_CODE ? 'accepted' : 'unknown';
+  }
+
+  // Every response inside a tunnel comes from the target. Only the request that opens the tunnel involves a login.
+  const isTunnelled = result.url.startsWith('https:');
+  if (isTunnelled) return result.isSocketReused ? 'unknown' : 'accepted';
+
+  // A proxy must add a challenge to its own 407 (RFC 9110, section 11.7.1). The challenge applies to one hop only, so
+  // proxies remove it from the responses that they forward.
+  const isRefusal = result.status === HTTP_PROXY_AUTHENTICATION_REQUIRED && result.hasChallenge;
+  return isRefusal ? 'refused' : 'accepted';
 }

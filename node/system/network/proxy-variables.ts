@@ -1,8 +1,6 @@
 /** Parses the values of the environment variables HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY as curl does. */
 import { domainToASCII } from 'node:url';
-
-/** Variables by name, as in `process.env`. */
-export type Variables = Readonly<Record<string, string | undefined>>;
+import type { Env } from '../env.ts';
 
 /** As in other programs, the same names in lower case work too, and take precedence. */
 export const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'NO_PROXY'] as const;
@@ -15,7 +13,7 @@ const NO_PROXY_ENTRY_PATTERN = /^[\w.:*/[\]-]{1,300}$/;
  * Returns a copy of the environment in which each proxy variable in lower case is also set under its upper-case name.
  * As in curl, ALL_PROXY applies to the schemes that have no proxy of their own. A SOCKS proxy there is ignored.
  */
-export function normalizeProxyVariables(env: Variables): Variables {
+export function normalizeProxyVariables(env: Env): Env {
   const normalizedEnv = { ...env };
   for (const name of PROXY_VARIABLES) {
     const value = env[name.toLowerCase()] ?? env[name];

@@ -9,12 +9,11 @@ import { once } from 'node:events';
 import type { ClientRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { HttpsProxyAgent } from 'https-proxy-agent';
-import { HTTP_PROXY_AUTHENTICATION_REQUIRED } from './proxy-login.ts';
-
-/** The error code with which a request fails if the proxy refuses the credentials. */
-export const LOGIN_REFUSED_CODE = 'ERR_PROXY_LOGIN';
-/** The error code with which a request fails if the proxy refuses the tunnel for another reason. */
-export const TUNNEL_REFUSED_CODE = 'ERR_PROXY_TUNNEL';
+import {
+  HTTP_PROXY_AUTHENTICATION_REQUIRED,
+  LOGIN_REFUSED_CODE,
+  TUNNEL_REFUSED_CODE,
+} from './proxy-login.ts';
 
 /**
  * The time allowed for establishing a tunnel, including the TLS handshake. The request that needs the tunnel has its

@@ -36,7 +36,8 @@ export async function forwardProxy(): Promise<ForwardProxy> {
     note(`${request.method} ${request.url}`, request.headers['proxy-authorization']);
     const refusalStatus = REFUSAL_STATUSES[proxy.mood];
     if (refusalStatus !== undefined) {
-      response.writeHead(refusalStatus).end();
+      const challenge = proxy.mood === 'wrong-password' ? { 'proxy-authenticate': 'Basic realm="test"' } : {};
+      response.writeHead(refusalStatus, challenge).end();
       return;
     }
     const { port, pathname, search } = new URL(request.url ?? '');
@@ -50,7 +51,9 @@ export async function forwardProxy(): Promise<ForwardProxy> {
       agent: false,
     });
     onward.on('response', (answer) => {
-      response.writeHead(answer.statusCode ?? 502, answer.headers);
+      // Like real proxies, this proxy does not pass on a server's challenge.
+      const { 'proxy-authenticate': _challenge, ...forwardedHeaders } = answer.headers;
+      response.writeHead(answer.statusCode ?? 502, forwardedHeaders);
       answer.pipe(response);
     });
     onward.on('error', () => response.destroy());

@@ -10,7 +10,7 @@ import type { ProxyLogin } from '../../../system/network/proxy-login.ts';
 import type { ReverseChannel } from '../reverse/reverse-channel.ts';
 import type { ClientSession } from '../noise/client-session.ts';
 import type { LongPollPolicy } from './long-poll-policy.ts';
-import { isLoopbackHost, type SocketPool } from '../../../system/network/socket-pool.ts';
+import { getHost, isLoopbackHost, type SocketPool } from '../../../system/network/socket-pool.ts';
 
 /**
  * The state of one base URL. The class `MemberClient` updates `session`, `backoffMs` and `isStalled`. The function
@@ -131,8 +131,5 @@ export function normalizeBaseUrl(address: string): string | null {
 
 /** Returns whether the URL's host is a loopback address, which only the same machine can reach. */
 export function isLoopbackUrl(url: string): boolean {
-  if (!URL.canParse(url)) return false;
-
-  const hostWithoutBrackets = new URL(url).hostname.replace(/^\[|\]$/g, '');
-  return isLoopbackHost(hostWithoutBrackets);
+  return URL.canParse(url) && isLoopbackHost(getHost(new URL(url)));
 }

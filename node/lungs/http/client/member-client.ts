@@ -19,8 +19,7 @@ import {
 import type { NodeId } from '../../../protocol/ids.ts';
 import { getErrorCode, getErrorMessage } from '../../../errors.ts';
 import type { HostResolver } from '../../../system/network/host-resolver.ts';
-import { HTTP_PROXY_AUTHENTICATION_REQUIRED } from '../../../system/network/proxy-login.ts';
-import { LOGIN_REFUSED_CODE, TUNNEL_REFUSED_CODE } from '../../../system/network/tunnel-agent.ts';
+import type { ProxiedRequestResult } from '../../../system/network/proxy-login.ts';
 import { computeBackoffMs, type HealthMultiplierSource } from '../../overload.ts';
 import {
   SENDER_INSTANCE_HEADER,
@@ -456,9 +455,8 @@ export class MemberClient {
       });
     } catch (error) {
       this.#byteCounter.count(findSocket(error), request.trafficKind);
-      const errorCode = getErrorCode(error);
-      if (errorCode === LOGIN_REFUSED_CODE) return handleRefusedLogin(endpoint);
-      proxyLogin?.recordOutcome(errorCode === TUNNEL_REFUSED_CODE ? 'accepted' : 'unknown');
+      const refusal = proxyLogin?.recordResult({ kind: 'error', code: getErrorCode(error) }) ?? null;
+      if (refusal !== null) return createFailure('proxy', refusal);
 
       const isLongPoll = request.longPollMs > 0;
       const longPollElapsedMs = isLongPoll ? clock.getMonotonicMs() - startedAtMs : 0;
@@ -466,12 +464,16 @@ export class MemberClient {
     }
 
     this.#byteCounter.count(findSocket(response), request.trafficKind);
-    const { status, data } = response;
-    if (usesPlainHttpProxy && status === HTTP_PROXY_AUTHENTICATION_REQUIRED)
-      return handleRefusedLogin(endpoint);
-    // A tunnel that was already open has involved no login.
-    const hasLoggedIn = usesPlainHttpProxy || (response.request as ClientRequest).reusedSocket !== true;
-    proxyLogin?.recordOutcome(hasLoggedIn ? 'accepted' : 'unknown');
+    const { status, headers, data } = response;
+    const result: ProxiedRequestResult = {
+      kind: 'response',
+      url: endpoint.url,
+      status,
+      hasChallenge: 'proxy-authenticate' in headers,
+      isSocketReused: (response.request as ClientRequest).reusedSocket,
+    };
+    const refusal = proxyLogin?.recordResult(result) ?? null;
+    if (refusal !== null) return createFailure('proxy', refusal);
 
     if (usesPlainHttpProxy && status === HTTP_FORBIDDEN) {
       const advice = 'allow the member there, or add its host to NO_PROXY';
@@ -510,12 +512,6 @@ export class MemberClient {
 
 function createFailure(step: ConnectionStep, reason: string): RequestOutcome {
   return { kind: 'failed', step, reason, wasCutOff: false };
-}
-
-/** Pauses all requests through the endpoint's proxy, and returns the failure that explains the pause. */
-function handleRefusedLogin({ proxyLogin }: Endpoint): RequestOutcome {
-  proxyLogin?.recordOutcome('refused');
-  return createFailure('proxy', proxyLogin?.problem ?? 'the proxy refused the login');
 }
 
 /** Returns the outer response if it may come from a member, or else the failure that its status indicates. */
