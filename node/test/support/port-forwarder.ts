@@ -9,7 +9,7 @@ export interface PortForwarder {
   readonly connectionCount: number;
   /** The rate of each connection in each direction. With 0, nothing passes. */
   bytesPerSecond: number;
-  readonly close: () => void;
+  readonly close: () => Promise<void>;
 }
 
 const SLICE_MS = 50;
@@ -50,9 +50,9 @@ export async function startPortForwarder(targetPort: number): Promise<PortForwar
     port: (server.address() as AddressInfo).port,
     connectionCount: 0,
     bytesPerSecond: Infinity,
-    close: (): void => {
+    close: async (): Promise<void> => {
       for (const socket of sockets) socket.destroy();
-      server.close();
+      await once(server.close(), 'close');
     },
   };
   return forwarder;
