@@ -42,7 +42,7 @@ const CLIENT_DESCRIPTIONS: Readonly<Record<ClientName, string>> = {
 const BUSY_LOOP_COUNT = 6;
 /** A busy loop exits by itself after this time. The benchmark normally kills it much earlier. */
 const MAX_BUSY_LOOP_MS = 120_000;
-const LOAD_MS = 3_000;
+const LOAD_MS = 5_000;
 const MIN_RATE_RATIO = 0.95;
 const MAX_HEDGED_PERCENT = 5;
 

@@ -37,6 +37,8 @@ export interface LungsDependencies {
   readonly listMembers: () => readonly MemberAddresses[];
   /** Returns true if the cluster's operator has revoked this peer or has never admitted it. */
   readonly isNonMember: (peer: NodeId) => boolean;
+  /** Returns whether the HTTP lung can carry data to this peer. */
+  readonly isReachedOverHttp: (peer: NodeId) => boolean;
   /** Returns whether this node has received the list of the cluster's members. */
   readonly hasMemberList: () => boolean;
   /** Is called when a member enters the active view, which is the set of members that this node keeps links with. */
@@ -114,6 +116,7 @@ export function createLungs(config: Config, dependencies: LungsDependencies): Lu
         getHttpListenAddress: getHttpAddress,
         lookup: hostResolver.lookup,
         isDialOutOnly: (peer) => http.isDialOutOnly(peer),
+        isReachedOverHttp: dependencies.isReachedOverHttp,
         listMembers: dependencies.listMembers,
         isNonMember: dependencies.isNonMember,
         hasMemberList: dependencies.hasMemberList,

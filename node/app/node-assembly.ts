@@ -125,6 +125,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     getHttpPort: () => server.port,
     listMembers: () => listMembersToShare(core, lungs),
     isNonMember: (peer) => core.isNonMember(peer),
+    isReachedOverHttp: (peer) => core.isReachedOverHttp(peer),
     hasMemberList: () => core.hasMemberList,
     onPeerAddedToView: (peer) => peerDiscovery.handlePeerAdded(peer),
     onP2pRetryFinished: (error) => lifecycle.handleP2pRestart(error),

@@ -849,6 +849,11 @@ export class Core implements ReadView {
   isNonMember(id: NodeId): boolean {
     return this.#roster.isNonMember(id);
   }
+
+  /** Returns whether the member's URL is known, and its HTTP link is not known to be dead. */
+  isReachedOverHttp(id: NodeId): boolean {
+    return this.#contact.reachability.hasUsableHttpLink(id);
+  }
 }
 
 /** Returns whether the effect confirms to a client that records were written. */

@@ -77,6 +77,8 @@ export interface P2pLungDependencies {
   readonly lookup?: LookupFunction;
   /** Returns whether a peer accepts no incoming connections, so that it is never dialled. The default is false. */
   readonly isDialOutOnly?: (peer: NodeId) => boolean;
+  /** Returns whether HTTP can carry data to a peer, so that a link to it is not urgent. The default is false. */
+  readonly isReachedOverHttp?: (peer: NodeId) => boolean;
   /** Returns the members that this node knows, which other members may request. By default the list is empty. */
   readonly listMembers?: () => readonly MemberAddresses[];
   /** Returns whether the cluster's operator has revoked a peer or has never admitted it. The default is false. */
@@ -644,7 +646,13 @@ export class P2pLung implements Lung {
   #handleLinkUp(peer: NodeId, address: string): void {
     this.#emit({ type: 'link', peer, state: 'up', address });
     this.#lastSeenTracker.handleLinkUp(peer);
-    // A new link suggests that a network outage has ended, so all other members are dialled again soon.
+
+    // A new link suggests that a network outage has ended, so all other members are dialled again soon. A member that
+    // HTTP reaches loses nothing by waiting for its turn.
+    const { clock, isReachedOverHttp } = this.#dependencies;
+    const canWait = (member: NodeId): boolean =>
+      isReachedOverHttp?.(member) === true && this.#components?.links.isConnected(member) !== true;
+    this.#addressBook.spreadDials(clock.getMonotonicMs(), canWait);
     this.handleNetworkRecovery(null);
   }
 

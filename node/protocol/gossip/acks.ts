@@ -247,10 +247,13 @@ export class AckTracker {
    * @param dueBy Only the writes whose requests are due by this time are included. By default, all writes are.
    */
   queueMissingRequests(member: NodeId, dueBy = Infinity): void {
-    for (const [writeNumber, write] of this.#pendingWrites) {
-      const isMissing = !write.acknowledgedBy.has(member) && !write.requestedMembers.has(member);
-      if (isMissing && write.directRequestsDueAt <= dueBy) this.queueRequest(member, writeNumber);
-    }
+    this.#queueRequestsWhere(member, (write) => write.directRequestsDueAt <= dueBy);
+  }
+
+  /** Queues direct requests for the writes that contain any of these records, unless the member has responded. */
+  queueRequestsForRecords(member: NodeId, records: readonly RecordReference[]): void {
+    const recordIds = new Set(records.map(({ id }) => id));
+    this.#queueRequestsWhere(member, (write) => write.records.some(({ id }) => recordIds.has(id)));
   }
 
   /**
@@ -287,6 +290,13 @@ export class AckTracker {
 
     this.#removeWrite(writeNumber, write);
     return write;
+  }
+
+  #queueRequestsWhere(member: NodeId, isSelected: (write: WriteAwaitingAcks) => boolean): void {
+    for (const [writeNumber, write] of this.#pendingWrites) {
+      const isMissing = !write.acknowledgedBy.has(member) && !write.requestedMembers.has(member);
+      if (isMissing && isSelected(write)) this.queueRequest(member, writeNumber);
+    }
   }
 
   /** Returns whether all records of the write are published, and the member has acknowledged each of their batches. */

@@ -47,6 +47,11 @@ export class GossipBatcher {
     this.#recentClusterRecords.add(recordCount, now);
   }
 
+  /** The pause after the latest batch. It is 0 in a quiet cluster. */
+  get pauseMs(): number {
+    return this.#pauseMs;
+  }
+
   /** Ends the current pause, so that the next batch is due at once. */
   skipPause(): void {
     this.#pauseMs = 0;

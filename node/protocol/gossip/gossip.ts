@@ -213,8 +213,7 @@ export class Gossip {
       case 'push':
         this.#lastDeliveryAt = now;
         this.#pushes.addToWriteRate(records.length);
-        // Like anti-entropy records, pushed records are gossiped only if they are few.
-        if (records.length <= this.#options.maxAnnouncedRecords) this.#sendByGossip(records, sender);
+        this.#passOnPushedRecords(records, sender);
         break;
       case 'gossip':
         // The P2P lung forwards gossip messages by itself.
@@ -276,6 +275,7 @@ export class Gossip {
   /** Ends the push that was in flight to this peer, and sends the next push if one is due. */
   handlePushResponse(id: NodeId): void {
     this.#pushes.handleResponse(id);
+    this.#hedger.handleDirectResponse(id);
     this.sendDueMessages();
   }
 
@@ -317,6 +317,15 @@ export class Gossip {
     this.sendDueMessages();
   }
 
+  /** Gossips pushed records. Like records from anti-entropy, they are gossiped only if they are few. */
+  #passOnPushedRecords(records: readonly SignedRecord[], sender: NodeId | null): void {
+    // A push from a member with a healthy P2P link is a hedge. That member has gossiped the records itself, so an
+    // announcement is enough, which is dropped if that gossip arrives first.
+    const isHedge = sender !== null && this.#isServedByGossip(sender);
+    if (isHedge) this.announce(records, sender);
+    else if (records.length <= this.#options.maxAnnouncedRecords) this.#sendByGossip(records, sender);
+  }
+
   /** Sends the due requests for acknowledgements, and pushes the records to the peers that gossip does not reach. */
   #pushToHttpPeers(records: readonly SignedRecord[], sender: NodeId | null): void {
     const { reachability, listPeerIds } = this.#dependencies;
@@ -339,7 +348,7 @@ export class Gossip {
   /** Sends each member whose response is overdue the records that the member has not confirmed. */
   #sendDueHedges(): void {
     for (const { member, records } of this.#hedger.takeDueHedges()) {
-      if (this.#dependencies.isCountedMember(member)) this.#acks.queueMissingRequests(member);
+      if (this.#dependencies.isCountedMember(member)) this.#acks.queueRequestsForRecords(member, records);
 
       const recordsInAckRequest = this.#sendAckRequest(member);
       if (this.#canUseHttp(member)) this.#queuePush(member, records, recordsInAckRequest);
@@ -398,8 +407,10 @@ export class Gossip {
 
   /** Returns the number for a batch that requests receipts, or null if members have only just had to respond. */
   #takeReceiptNumber(): number | null {
+    const { receiptIntervalMs, batchesPerReceipt } = this.#options;
+    const intervalMs = Math.max(receiptIntervalMs, batchesPerReceipt * this.#batcher.pauseMs);
     const timeSinceNumberedBatchMs = this.#dependencies.step.now - this.#lastNumberedBatchAt;
-    if (timeSinceNumberedBatchMs < this.#options.receiptIntervalMs) return null;
+    if (timeSinceNumberedBatchMs < intervalMs) return null;
 
     this.#nextReceiptNumber += 1;
     return this.#nextReceiptNumber;
@@ -605,6 +616,8 @@ export class Gossip {
 
     const completedWrites = this.#acks.handleRequestSuccess(id);
     this.#replyToCompletedWrites(completedWrites);
+    this.#hedger.handleDirectResponse(id);
+    this.sendDueMessages();
     this.#sendAckRequest(id);
   }
 

@@ -8,7 +8,7 @@ const MEMBER = testIdentity(2).id;
 const FIRST = testRecord({ author: testIdentity(1), sequence: 1 });
 const SECOND = testRecord({ author: testIdentity(1), sequence: 2 });
 const THIRD = testRecord({ author: testIdentity(1), sequence: 3 });
-const { minMarginMs, budget, maxUnconfirmedBatches } = GOSSIP_DEFAULTS.hedges;
+const { minMarginMs, budget, maxUnconfirmedBatches, initialRecordLimit } = GOSSIP_DEFAULTS.hedges;
 
 it.each([5, 300])('hedges shortly after the usual latency of %i ms, and not before', (latencyMs) => {
   const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(latencyMs);
@@ -45,6 +45,33 @@ it('hedges further records at once, until the member responds again', () => {
 
   hedger.handleResponse(MEMBER, batchNumber);
   publish(THIRD);
+  expect(takeHedgedRecords()).toEqual([]);
+});
+
+it('begins with a few records, and doubles the limit with each response to a hedge', () => {
+  const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5);
+  publish(...Array.from({ length: 10 * initialRecordLimit }, () => FIRST));
+  wait(100);
+
+  expect(takeHedgedRecords()).toHaveLength(initialRecordLimit);
+  expect(takeHedgedRecords()).toEqual([]);
+  expect(hedger.timeUntilDueMs).toBe(Infinity);
+
+  hedger.handleDirectResponse(MEMBER);
+  expect(takeHedgedRecords()).toHaveLength(initialRecordLimit);
+  hedger.handleDirectResponse(MEMBER);
+  expect(takeHedgedRecords()).toHaveLength(2 * initialRecordLimit);
+});
+
+it('sends no more of a large batch once a busy member has responded to the gossip', () => {
+  const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5);
+  const batchNumber = publish(...Array.from({ length: 10 * initialRecordLimit }, () => FIRST));
+  wait(100);
+  takeHedgedRecords();
+
+  hedger.handleResponse(MEMBER, batchNumber);
+  hedger.handleDirectResponse(MEMBER);
+
   expect(takeHedgedRecords()).toEqual([]);
 });
 
@@ -90,12 +117,17 @@ it('spends no budget on hedges whose gossip never arrives', () => {
 });
 
 it('remembers a bounded number of batches for a silent member', () => {
-  const { wait, publish, takeHedgedRecords } = createTrainedHedger(5);
+  const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5);
 
   for (let i = 0; i < 3 * maxUnconfirmedBatches; i += 1) publish(FIRST);
   wait(100);
 
-  expect(takeHedgedRecords()).toHaveLength(maxUnconfirmedBatches);
+  let hedgedCount = 0;
+  for (let i = 0; i < maxUnconfirmedBatches; i += 1) {
+    hedgedCount += takeHedgedRecords().length;
+    hedger.handleDirectResponse(MEMBER);
+  }
+  expect(hedgedCount).toBe(maxUnconfirmedBatches);
 });
 
 /** Creates a hedger whose only member has always responded after the same time. */
@@ -108,9 +140,9 @@ function createTrainedHedger(latencyMs: number) {
   const wait = (durationMs: number): void => step.begin({ wallMs: 0, monotonicMs: step.now + durationMs });
 
   let lastBatchNumber = 0;
-  const publish = (record: SignedRecord): number => {
+  const publish = (...records: SignedRecord[]): number => {
     lastBatchNumber += 1;
-    hedger.trackBatch(MEMBER, lastBatchNumber, [record]);
+    hedger.trackBatch(MEMBER, lastBatchNumber, records);
     return lastBatchNumber;
   };
 

@@ -4,8 +4,13 @@
  * sends the copies.
  *
  * Members respond to every numbered batch (see batch.ts). If a member's response takes clearly longer than usual, that
- * member gets all records that it has not confirmed. It also gets all further records at once, until its next response
- * shows that gossip reaches it. A budget stops hedges that keep turning out to be unnecessary (hedge-budget.ts).
+ * member gets the records that it has not confirmed. It also gets further records at once, until its next response
+ * shows that gossip reaches it.
+ *
+ * A response is also late if the member is merely busy, and two limits keep that case cheap:
+ * - Hedging begins with a few records. As in TCP's slow start, the limit doubles whenever the member responds to a
+ *   direct request. A busy member responds to the gossip first, and that ends the hedging.
+ * - A budget stops hedges that keep turning out to be unnecessary (hedge-budget.ts).
  *
  * @see Dean, Barroso: The Tail at Scale, Communications of the ACM 56(2), 2013, "hedged requests"
  */
@@ -39,8 +44,14 @@ interface UnconfirmedBatch {
   /** When the batch was published, in ms on the monotonic clock. */
   readonly publishedAt: number;
   readonly recordCount: number;
-  /** The batch's records, or null once they have been hedged. */
-  records: readonly SignedRecord[] | null;
+  unhedgedRecords: readonly SignedRecord[];
+}
+
+/** The time from an overdue response until the member's next response to gossip. */
+interface HedgingPeriod {
+  hedgedCount: number;
+  /** The upper limit of `hedgedCount`. */
+  maxHedgedCount: number;
 }
 
 interface MemberState {
@@ -48,8 +59,8 @@ interface MemberState {
   readonly budget: HedgeBudget;
   /** The oldest batch comes first. */
   unconfirmedBatches: UnconfirmedBatch[];
-  /** Whether a response became overdue, and no response has arrived since. */
-  isHedging: boolean;
+  /** This is null while the member responds in time. */
+  hedging: HedgingPeriod | null;
 }
 
 /** Tracks which batches each member has confirmed, and how long that usually takes. */
@@ -74,7 +85,12 @@ export class Hedger {
     const { budget, unconfirmedBatches } = this.#getOrCreateState(member);
 
     budget.addGossiped(records.length, now);
-    unconfirmedBatches.push({ number: batchNumber, publishedAt: now, recordCount: records.length, records });
+    unconfirmedBatches.push({
+      number: batchNumber,
+      publishedAt: now,
+      recordCount: records.length,
+      unhedgedRecords: records,
+    });
     if (unconfirmedBatches.length > this.#options.maxUnconfirmedBatches) unconfirmedBatches.shift();
   }
 
@@ -86,7 +102,7 @@ export class Hedger {
     const { now } = this.#dependencies.step;
     const state = this.#statesByMember.get(member);
     if (state === undefined) return;
-    state.isHedging = false;
+    state.hedging = null;
 
     const batches = state.unconfirmedBatches;
     const index = batches.findIndex((batch) => batch.number === batchNumber);
@@ -97,10 +113,14 @@ export class Hedger {
     // An earlier numbered batch stays unconfirmed, because its own response may be missing for a reason.
     const previousNumberedIndex = batches.slice(0, index).findLastIndex((batch) => batch.number !== null);
     const confirmedBatches = batches.splice(previousNumberedIndex + 1, index - previousNumberedIndex);
-    for (const { records, recordCount } of confirmedBatches) {
-      const wasHedged = records === null;
-      if (wasHedged) state.budget.addWasted(recordCount, now);
-    }
+    for (const { recordCount, unhedgedRecords } of confirmedBatches)
+      state.budget.addWasted(recordCount - unhedgedRecords.length, now);
+  }
+
+  /** Records that the member has responded to a direct request, which shows that hedges reach it. */
+  handleDirectResponse(member: NodeId): void {
+    const hedging = this.#statesByMember.get(member)?.hedging ?? null;
+    if (hedging !== null) hedging.maxHedgedCount *= 2;
   }
 
   /** Returns the records that must be sent directly now. Each record is returned at most once for each member. */
@@ -114,12 +134,17 @@ export class Hedger {
       // The failure detector has moved this member to HTTP, so the member gets its records without hedges.
       if (!isServedByGossip(member)) {
         state.unconfirmedBatches = [];
-        state.isHedging = false;
+        state.hedging = null;
         continue;
       }
 
-      if (this.#computeDueAt(member, state) <= step.now) state.isHedging = true;
-      const records = state.isHedging ? takeUnhedgedRecords(state.unconfirmedBatches) : [];
+      if (this.#computeDueAt(member, state) <= step.now)
+        state.hedging = { hedgedCount: 0, maxHedgedCount: this.#options.initialRecordLimit };
+      const { hedging, unconfirmedBatches } = state;
+      if (hedging === null) continue;
+
+      const records = takeUnhedgedRecords(unconfirmedBatches, hedging.maxHedgedCount - hedging.hedgedCount);
+      hedging.hedgedCount += records.length;
       if (records.length > 0) hedges.push({ member, records });
     }
     return hedges;
@@ -137,11 +162,13 @@ export class Hedger {
     this.#statesByMember.delete(member);
   }
 
-  /** Returns when the member's oldest missing response is overdue, or Infinity if that would cause no hedge. */
+  /** Returns when the member's oldest missing response is overdue, or Infinity if that would not begin the hedging. */
   #computeDueAt(member: NodeId, state: MemberState): number {
     const { step, getRttMs } = this.#dependencies;
+    if (state.hedging !== null) return Infinity;
+
     const oldestBatch = state.unconfirmedBatches.find(
-      (batch) => batch.number !== null && batch.records !== null,
+      (batch) => batch.number !== null && batch.unhedgedRecords.length > 0,
     );
     if (oldestBatch === undefined) return Infinity;
 
@@ -163,16 +190,25 @@ export class Hedger {
       latency: new LatencyEstimator(),
       budget: new HedgeBudget(this.#options.budget),
       unconfirmedBatches: [],
-      isHedging: false,
+      hedging: null,
     };
     this.#statesByMember.set(member, state);
     return state;
   }
 }
 
-/** Returns the records of the batches that have not been hedged yet, and marks those batches as hedged. */
-function takeUnhedgedRecords(batches: readonly UnconfirmedBatch[]): readonly SignedRecord[] {
-  const records = batches.flatMap((batch) => batch.records ?? []);
-  for (const batch of batches) batch.records = null;
-  return records;
+/** Removes the oldest records that have not been hedged yet from the batches, and returns those records. */
+function takeUnhedgedRecords(
+  batches: readonly UnconfirmedBatch[],
+  maxCount: number,
+): readonly SignedRecord[] {
+  let takenRecords: readonly SignedRecord[] = [];
+  for (const batch of batches) {
+    const count = Math.min(batch.unhedgedRecords.length, maxCount - takenRecords.length);
+    if (count === 0) continue;
+
+    takenRecords = takenRecords.concat(batch.unhedgedRecords.slice(0, count));
+    batch.unhedgedRecords = batch.unhedgedRecords.slice(count);
+  }
+  return takenRecords;
 }

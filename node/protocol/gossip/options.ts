@@ -38,6 +38,11 @@ export interface GossipOptions {
    * write without `w=` by this long, in addition to the delay of a hedge. Lowering it costs more small messages.
    */
   readonly receiptIntervalMs: number;
+  /**
+   * While a busy cluster pauses between batches, at most one in this many batches requests receipts. The default is 5.
+   * Under full load, a receipt for every batch would double the number of messages.
+   */
+  readonly batchesPerReceipt: number;
   readonly hedges: HedgeOptions;
 }
 
@@ -57,6 +62,11 @@ export interface HedgeOptions {
    * default of 64 holds at most 16 MiB, which all members share.
    */
   readonly maxUnconfirmedBatches: number;
+  /**
+   * The number of records that a member gets before it has responded to a hedge. The default of 4 covers 30 writes per
+   * second at a round trip of 100 ms. Raising it wastes more copies whenever a busy machine stalls.
+   */
+  readonly initialRecordLimit: number;
   readonly budget: HedgeBudgetOptions;
 }
 
@@ -64,7 +74,7 @@ export interface HedgeOptions {
 export interface HedgeBudgetOptions {
   /** The period over which records are counted. The default is 20000 ms. Hedging resumes at most twice as late. */
   readonly windowMs: number;
-  /** The share of the gossiped records. With the default of 0.01, a node with four peers hedges at most 4 %. */
+  /** The share of the gossiped records. With the default of 0.005, a node with four peers wastes at most 2 %. */
   readonly maxWastedFraction: number;
   /** This many records are allowed in addition, so that a node with few writes can hedge. The default is 10. */
   readonly minRecords: number;
@@ -76,11 +86,13 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
   relayBatchingMs: 5,
   relayedAckWaitMs: 1_000,
   receiptIntervalMs: 50,
+  batchesPerReceipt: 5,
   hedges: {
     minMarginMs: 20,
     initialMarginMs: 100,
     maxUnconfirmedBatches: 64,
-    budget: { windowMs: 20_000, maxWastedFraction: 0.01, minRecords: 10 },
+    initialRecordLimit: 4,
+    budget: { windowMs: 20_000, maxWastedFraction: 0.005, minRecords: 10 },
   },
 };
 

@@ -291,6 +291,33 @@ describe('the address book of an overloaded node', () => {
     expect(addresses.takeDueAddresses(1_600, 8, nobody).map(({ text }) => text)).toEqual([B]);
   });
 
+  it('spreads the dials that can wait, and postpones each of them only once', () => {
+    const isSecond = (endpoint: string): boolean => endpoint === B;
+    const addresses = new AddressBook(OWN, () => 0.25, OPTIONS, isSecond);
+    addresses.add(A, 'configured', 0, OTHER, OTHER);
+    addresses.add(B, 'configured', 0, PEER, PEER);
+    const takeDueTexts = (now: number): string[] =>
+      addresses.takeDueAddresses(now, 8, nobody).map(({ text }) => text);
+
+    addresses.spreadDials(1_000, () => true);
+    addresses.spreadDials(1_200, () => true);
+
+    expect(takeDueTexts(1_299)).toEqual([]);
+    expect(takeDueTexts(1_300)).toEqual([A]);
+    expect(takeDueTexts(2_199)).toEqual([]);
+    expect(takeDueTexts(2_200)).toEqual([B]);
+  });
+
+  it('does not postpone an urgent dial', () => {
+    const addresses = book();
+    addresses.add(A, 'configured', 0, OTHER, OTHER);
+    addresses.add(B, 'configured', 0, PEER, PEER);
+
+    addresses.spreadDials(1_000, (peer) => peer === OTHER);
+
+    expect(addresses.takeDueAddresses(1_000, 8, nobody).map(({ text }) => text)).toEqual([B]);
+  });
+
   it('keeps its longer pauses when another peer connects', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);

@@ -97,7 +97,8 @@ interface Entry {
   /** When the endpoint became worth dialling, which is when it was added or when its member disconnected. */
   wantedSince: number;
   /**
-   * Until this time, this node waits for the member at the endpoint to dial first. The initial -Infinity means no wait.
+   * No dial starts before this time, which gives way to the other side's dial or to other handshakes. The initial
+   * -Infinity means no wait.
    */
   yieldUntil: number;
   /** A random number that orders endpoints that are due together, so that not all nodes dial the same endpoint. */
@@ -158,6 +159,13 @@ const MAX_OWN_ENDPOINTS = 1024;
  * after the network has recovered. If the peer is unable to dial, the connection is delayed by this long.
  */
 const YIELD_MS = 600;
+
+/**
+ * The period over which dials that are not urgent are spread. Setting up a link takes about 25 to 50 ms of processor
+ * time on each side, so the ten links of five nodes on one laptop leave room for clients. Raising it delays the last
+ * link.
+ */
+const DIAL_SPREAD_MS = 1_200;
 
 /**
  * After the first claim about an endpoint, the verification dial waits this long. Most claims are true, and the extra
@@ -460,6 +468,25 @@ export class AddressBook {
     for (const [endpoint, entry] of this.#entries) {
       if (getPresumedOwner(entry) === peer && this.#shouldDialSecond(endpoint))
         entry.yieldUntil = now + YIELD_MS;
+    }
+  }
+
+  /**
+   * Moves the next dials to some members to random times within `DIAL_SPREAD_MS`, or to its end if the member is the
+   * one of the pair that should dial first. A dial that is already postponed keeps its time.
+   *
+   * Call this method when an outage has ended. If all members reconnected at once, the handshakes would take the
+   * processor away from clients.
+   *
+   * @param canWait returns whether the dials to a member are not urgent
+   */
+  spreadDials(now: number, canWait: (peer: NodeId) => boolean): void {
+    for (const [endpoint, entry] of this.#entries) {
+      const owner = getPresumedOwner(entry);
+      if (owner === null || entry.yieldUntil > now || !canWait(owner)) continue;
+
+      const fraction = this.#shouldDialSecond(endpoint) ? 1 : this.#random();
+      entry.yieldUntil = now + fraction * DIAL_SPREAD_MS;
     }
   }
 
