@@ -8,7 +8,7 @@ const MEMBER = testIdentity(2).id;
 const FIRST = testRecord({ author: testIdentity(1), sequence: 1 });
 const SECOND = testRecord({ author: testIdentity(1), sequence: 2 });
 const THIRD = testRecord({ author: testIdentity(1), sequence: 3 });
-const { minMarginMs, budget, maxUnconfirmedBatches, initialRecordLimit } = GOSSIP_DEFAULTS.hedges;
+const { minMarginMs, budget, maxUnconfirmedBatches, growthFactor } = GOSSIP_DEFAULTS.hedges;
 
 it.each([5, 300])('hedges shortly after the usual latency of %i ms, and not before', (latencyMs) => {
   const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(latencyMs);
@@ -31,7 +31,9 @@ it('includes the batches that requested no response', () => {
   publish(SECOND);
   wait(100);
 
-  expect(takeHedgedRecords()).toEqual([FIRST, SECOND]);
+  expect(takeHedgedRecords()).toEqual([FIRST]);
+  hedger.handleDirectResponse(MEMBER);
+  expect(takeHedgedRecords()).toEqual([SECOND]);
 });
 
 it('hedges further records at once, until the member responds again', () => {
@@ -39,6 +41,7 @@ it('hedges further records at once, until the member responds again', () => {
   publish(FIRST);
   wait(100);
   takeHedgedRecords();
+  hedger.handleDirectResponse(MEMBER);
 
   const batchNumber = publish(SECOND);
   expect(takeHedgedRecords()).toEqual([SECOND]);
@@ -48,24 +51,24 @@ it('hedges further records at once, until the member responds again', () => {
   expect(takeHedgedRecords()).toEqual([]);
 });
 
-it('begins with a few records, and doubles the limit with each response to a hedge', () => {
+it('begins with one record, and raises the limit with each response to a hedge', () => {
   const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5);
-  publish(...Array.from({ length: 10 * initialRecordLimit }, () => FIRST));
+  publish(...Array.from({ length: 100 }, () => FIRST));
   wait(100);
 
-  expect(takeHedgedRecords()).toHaveLength(initialRecordLimit);
+  expect(takeHedgedRecords()).toHaveLength(1);
   expect(takeHedgedRecords()).toEqual([]);
   expect(hedger.timeUntilDueMs).toBe(Infinity);
 
   hedger.handleDirectResponse(MEMBER);
-  expect(takeHedgedRecords()).toHaveLength(initialRecordLimit);
+  expect(takeHedgedRecords()).toHaveLength(growthFactor - 1);
   hedger.handleDirectResponse(MEMBER);
-  expect(takeHedgedRecords()).toHaveLength(2 * initialRecordLimit);
+  expect(takeHedgedRecords()).toHaveLength(growthFactor ** 2 - growthFactor);
 });
 
 it('sends no more of a large batch once a busy member has responded to the gossip', () => {
   const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5);
-  const batchNumber = publish(...Array.from({ length: 10 * initialRecordLimit }, () => FIRST));
+  const batchNumber = publish(...Array.from({ length: 100 }, () => FIRST));
   wait(100);
   takeHedgedRecords();
 

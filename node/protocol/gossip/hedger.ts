@@ -8,7 +8,7 @@
  * shows that gossip reaches it.
  *
  * A response is also late if the member is merely busy, and two limits keep that case cheap:
- * - Hedging begins with a few records. As in TCP's slow start, the limit doubles whenever the member responds to a
+ * - Hedging begins with a single record. As in TCP's slow start, the limit grows whenever the member responds to a
  *   direct request. A busy member responds to the gossip first, and that ends the hedging.
  * - A budget stops hedges that keep turning out to be unnecessary (hedge-budget.ts).
  *
@@ -120,7 +120,7 @@ export class Hedger {
   /** Records that the member has responded to a direct request, which shows that hedges reach it. */
   handleDirectResponse(member: NodeId): void {
     const hedging = this.#statesByMember.get(member)?.hedging ?? null;
-    if (hedging !== null) hedging.maxHedgedCount *= 2;
+    if (hedging !== null) hedging.maxHedgedCount *= this.#options.growthFactor;
   }
 
   /** Returns the records that must be sent directly now. Each record is returned at most once for each member. */
@@ -139,7 +139,7 @@ export class Hedger {
       }
 
       if (this.#computeDueAt(member, state) <= step.now)
-        state.hedging = { hedgedCount: 0, maxHedgedCount: this.#options.initialRecordLimit };
+        state.hedging = { hedgedCount: 0, maxHedgedCount: 1 };
       const { hedging, unconfirmedBatches } = state;
       if (hedging === null) continue;
 

@@ -63,10 +63,11 @@ export interface HedgeOptions {
    */
   readonly maxUnconfirmedBatches: number;
   /**
-   * The number of records that a member gets before it has responded to a hedge. The default of 4 covers 30 writes per
-   * second at a round trip of 100 ms. Raising it wastes more copies whenever a busy machine stalls.
+   * The first hedge to a member has one record, and each direct response multiplies the limit by this factor. With the
+   * default of 8, the second hedge catches up with 30 writes per second at a round trip of 100 ms. Raising it wastes
+   * more copies if HTTP overtakes gossip by chance.
    */
-  readonly initialRecordLimit: number;
+  readonly growthFactor: number;
   readonly budget: HedgeBudgetOptions;
 }
 
@@ -91,7 +92,7 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
     minMarginMs: 20,
     initialMarginMs: 100,
     maxUnconfirmedBatches: 64,
-    initialRecordLimit: 4,
+    growthFactor: 8,
     budget: { windowMs: 20_000, maxWastedFraction: 0.005, minRecords: 10 },
   },
 };
