@@ -67,6 +67,67 @@ describe('a member that was away', () => {
   });
 });
 
+describe('members that are connected only through other members', () => {
+  it('keep counting each other beyond the absence time, also after a restart', () => {
+    const { world, hosts, closedHost } = startWithThreeClosedSites();
+
+    world.runTo(world.now + 3 * options.policy.absenceMs);
+    closedHost.kill();
+    closedHost.start();
+    world.runTo(world.now + 3 * options.policy.absenceMs);
+
+    expect(hosts.map(({ core }) => core.getMembersReport().counted)).toEqual([5, 5, 5, 5, 5]);
+  });
+
+  it('stop counting a member that has died', () => {
+    const { world, hosts, closedHost } = startWithThreeClosedSites();
+    world.runTo(world.now + 3 * options.policy.absenceMs);
+
+    closedHost.kill();
+    world.runTo(world.now + 2 * options.policy.absenceMs);
+
+    expect(hosts.slice(0, 4).map(({ core }) => core.getMembersReport().counted)).toEqual([4, 4, 4, 4]);
+  });
+
+  it('count a stopped member again as soon as it has withdrawn its shutdown notice', () => {
+    const { world, hosts, closedHost } = startWithThreeClosedSites(patient);
+    const countMembers = (): number[] => hosts.slice(0, 4).map(({ core }) => core.getMembersReport().counted);
+
+    closedHost.stop();
+    world.runTo(world.now + 2 * patient.policy.stoppedMs);
+    expect(countMembers()).toEqual([4, 4, 4, 4]);
+
+    closedHost.start();
+    world.runTo(world.now + 3 * BUDGET_MS);
+    expect(countMembers()).toEqual([5, 5, 5, 5]);
+  });
+
+  it('collect their tombstones', () => {
+    const { world, hosts, closedHost } = startWithThreeClosedSites();
+    const countTombstones = (): number[] => hosts.map(({ core }) => core.state.tombstoneCount);
+
+    closedHost.write([{ key: 'k', value: '1' }], () => {});
+    closedHost.write([{ key: 'k', value: null }], () => {});
+    world.runTo(world.now + 2_000);
+    expect(countTombstones()).toEqual([1, 1, 1, 1, 1]);
+
+    world.runTo(world.now + 300_000);
+    expect(countTombstones()).toEqual([0, 0, 0, 0, 0]);
+  });
+
+  /** Starts five members, of which the last three cannot reach each other. `closedHost` is the last member. */
+  function startWithThreeClosedSites(coreOptions = options) {
+    const { world, hosts } = worldOf(5, coreOptions);
+    const closedHost = hosts.at(-1);
+    if (closedHost === undefined) throw new Error('five hosts');
+
+    for (const host of hosts) host.start();
+    world.runUntil(() => areOne(hosts, 5), BUDGET_MS);
+    world.decideDelivery = (from, to) => (from >= 2 && to >= 2 ? 'drop' : 'pass');
+    return { world, hosts, closedHost };
+  }
+});
+
 const patient: CoreOptions = { ...options, policy: { ...options.policy, absenceMs: 7 * 86_400_000 } };
 const MINUTE_MS = 60_000;
 

@@ -14,6 +14,7 @@ import { computeRequiredAcks } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
 import type { NodeId } from './ids.ts';
 import { toCertificateKey } from './members/certificate.ts';
+import { AliveNotices } from './members/alive-notices.ts';
 import { Roster } from './members/roster.ts';
 import { Suspicions } from './members/suspicions.ts';
 import { Zones } from './members/zones.ts';
@@ -197,6 +198,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     const isReportedDown = view.activeMembers !== null && view.isDown(id);
     return !isReportedDown || wasSeenRecently(id);
   };
+  const aliveNotices = new AliveNotices({ step, self, replica, members, view, wasSeenRecently }, policy);
   const roster: Roster = new Roster(
     {
       step,
@@ -205,6 +207,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       presence: members,
       zones,
       suspicions,
+      aliveNotices,
       view,
       isPresumedUp: (id) => contact.isPresumedUp(id),
       contact,

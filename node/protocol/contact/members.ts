@@ -305,6 +305,10 @@ export class MemberTable {
       if (!entry.isCounted) this.#changeCounting(id, entry, 'met');
     }
 
+    // A member that has withdrawn its shutdown notice is running again, even if only other nodes can reach it.
+    const hasReturned = !entry.isCounted && !isAbsent && !this.#stoppedMembers.has(id);
+    if (hasReturned) this.#changeCounting(id, entry, 'met');
+
     if (!entry.isCounted) return;
     if (isAbsent) {
       this.#changeCounting(id, entry, 'silent');

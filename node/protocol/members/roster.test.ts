@@ -10,6 +10,7 @@ import { getReservedPrefix } from '../state/reserved.ts';
 import { Step } from '../step.ts';
 import { ADMISSION_VALUE, signCertificate, type MemberAction } from './certificate.ts';
 import type { MembershipOptions } from './options.ts';
+import { AliveNotices } from './alive-notices.ts';
 import { Roster } from './roster.ts';
 import { Suspicions } from './suspicions.ts';
 import { Zones } from './zones.ts';
@@ -314,6 +315,17 @@ class Node {
             wasSeenRecently: () => true,
           },
           options,
+        ),
+        aliveNotices: new AliveNotices(
+          {
+            self: id,
+            step: this.#step,
+            replica: this.replica,
+            view,
+            members: this.presence,
+            wasSeenRecently: () => true,
+          },
+          { absenceMs: Infinity },
         ),
         isPresumedUp: () => false,
         requestTick: () => undefined,

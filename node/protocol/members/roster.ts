@@ -13,6 +13,7 @@
  * - certificate.ts and certificate-index.ts define the certificates, and compute the member list from them.
  * - non-members.ts disconnects the nodes that are not on the list.
  * - suspicions.ts finds the members that are down in a large cluster, in which a node monitors only a few neighbours.
+ * - alive-notices.ts keeps members counting each other if they are connected only through other members.
  * - zones.ts tracks each member's zone, which is a site or rack that may fail as a whole.
  *
  * In this folder, a member is *seen* when this node receives a message from it. A member is removed by being *revoked*
@@ -28,6 +29,7 @@ import type { Replica } from '../state/replica.ts';
 import { validateClientEntries } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 import { AdmissionLimiter } from './admission-limiter.ts';
+import type { AliveNotices } from './alive-notices.ts';
 import { createAuditEndEntry } from './audit-end.ts';
 import { createCertificateEntry } from './certificate.ts';
 import { findSuspiciousAdmitters, type SuspiciousAdmitter } from './sybil-detection.ts';
@@ -87,6 +89,7 @@ export interface RosterDependencies extends NonMembersDependencies {
   readonly presence: PresenceTracker;
   readonly zones: Zones;
   readonly suspicions: Suspicions;
+  readonly aliveNotices: AliveNotices;
   readonly view: {
     /** The neighbours, which this node monitors closely. Null in a small cluster, where it monitors all members. */
     readonly activeMembers: ReadonlySet<NodeId> | null;
@@ -331,7 +334,7 @@ export class Roster {
    * @returns The records that were written, which the caller must send to the other members.
    */
   onTick(): readonly SignedRecord[] {
-    const { self, presence, suspicions, isPresumedUp, mayWrite } = this.#dependencies;
+    const { self, presence, suspicions, aliveNotices, isPresumedUp, mayWrite } = this.#dependencies;
 
     if (!this.#hasSeenMajority) this.#hasSeenMajority = this.#hasContactWithMajority();
     presence.checkSilentMembers(this.#hasSeenMajority, isPresumedUp);
@@ -342,7 +345,8 @@ export class Roster {
     // A notice from before the last restart is withdrawn, to announce that this node is running again.
     const hasStaleShutdownNotice = !this.#isShuttingDown && this.#certificateIndex.shutdowns.has(self);
     if (hasStaleShutdownNotice) entries.push(createShutdownEntry(self, null));
-    if (this.isMember) entries.push(...this.zones.pendingEntries, ...suspicionEntries);
+    if (this.isMember)
+      entries.push(...this.zones.pendingEntries, ...suspicionEntries, ...aliveNotices.takeDueEntries());
     entries.push(...this.#takeCleanupEntries());
 
     return entries.length === 0 ? NO_RECORDS : this.#writeEntries(entries);
@@ -439,15 +443,15 @@ export class Roster {
 
   /** Passes the reserved keys that have changed to the indexes, and updates the member list if necessary. */
   #applyChangedRecords(): void {
-    const { replica, suspicions } = this.#dependencies;
+    const { replica, suspicions, aliveNotices } = this.#dependencies;
     const changedKeys = replica.reservedKeys.drainChanged();
     if (changedKeys.size === 0) return;
 
     const membershipKeys: string[] = [];
     for (const key of changedKeys) {
-      // `indexKey` accepts only the keys under which members report the members that they suspect to be down.
-      const isSuspectsKey = suspicions.indexKey(key);
-      if (!isSuspectsKey) membershipKeys.push(key);
+      // Each `indexKey` returns whether the key is of its own type. Neither type affects the member list.
+      const isLivenessKey = suspicions.indexKey(key) || aliveNotices.indexKey(key);
+      if (!isLivenessKey) membershipKeys.push(key);
     }
     for (const key of membershipKeys) this.zones.indexKey(key);
     if (membershipKeys.length === 0 || this.#options.admission === 'open') return;
