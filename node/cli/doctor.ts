@@ -11,6 +11,7 @@ import type { StatusResponse } from '../http/schemas.ts';
 import type { ConnectionStep } from '../ports.ts';
 import { VERSION } from '../version.ts';
 import type { Command } from './command.ts';
+import { probeMembers, type ProbeResult, type SkippedProbe } from './member-probes.ts';
 import type { NodeClient } from './node-client.ts';
 import { fetchNodeStatus } from './node-commands.ts';
 import { readLocalSetting } from './settings.ts';
@@ -21,20 +22,15 @@ export interface DoctorFinding {
   readonly about: 'settings' | 'node' | 'members' | 'addresses' | 'clocks' | 'versions' | 'room';
   /** False if the check found a problem. */
   readonly isFine: boolean;
+  /** Present if the check could not be made. That is not a problem, so `isFine` is true. */
+  readonly isSkipped?: true;
   readonly text: string;
   /** What the operator should do, or null if there is nothing to do. */
   readonly advice: string | null;
 }
 
-/** What the command learns about a node from its response to `/metrics`. */
-export interface ProbeResult {
-  readonly url: string;
-  readonly version: string;
-  /** The node's clock minus the clock of this machine. */
-  readonly clockOffsetMs: number;
-}
-
 type PeerStatus = StatusResponse['peers'][number];
+type AddressFailure = NonNullable<StatusResponse['address_failures']>[number];
 
 /**
  * A larger difference between two clocks is a problem. The limit lies between the resolution of the HTTP Date header,
@@ -42,19 +38,19 @@ type PeerStatus = StatusResponse['peers'][number];
  */
 const MAX_CLOCK_SKEW_MS = 5_000;
 const MIN_FREE_DISK_FRACTION = 0.15;
-const PROBE_TIMEOUT_MS = 5_000;
-const MAX_PROBED_PEERS = 32;
 
 /** Matches the names of the settings that point to TLS certificates. */
 const CERTIFICATE_SETTING_PATTERN = /^AETHEL_TLS_(CERT|CLIENT_CA)_/;
-/** Captures the node's version in the text of its metrics. */
-const VERSION_METRIC_PATTERN = /^aethel_build_info\{[^}]*version="([^"]*)"/m;
+/** Matches the reason of an address failure that quotes a 5xx status. Proxies differ in the status that they choose. */
+const SERVER_ERROR_PATTERN = /\bstatus 5\d\d\b/;
 
 const CONNECTION_STEP_TEXTS: Readonly<Record<ConnectionStep, { name: string; advice: string }>> = {
   dns: { name: 'the DNS lookup', advice: 'Check the spelling of the host name, and the name servers.' },
   proxy: {
     name: 'the proxy',
-    advice: 'Check HTTP_PROXY and HTTPS_PROXY, or add the host to NO_PROXY. Then restart the node.',
+    advice:
+      'Check HTTP_PROXY and HTTPS_PROXY, and that the proxy allows this host. If the host is reachable without ' +
+      'the proxy, you can add it to NO_PROXY. Restart the node after a change.',
   },
   connect: {
     name: 'the TCP connection',
@@ -82,7 +78,8 @@ export const DOCTOR_COMMAND: Command = {
   needsNode: true,
   help:
     'Checks the settings, the node, its P2P and HTTP connections to other members, clocks, versions and disk ' +
-    'space. Exits with 7 if it finds a problem.',
+    'space. Exits with 7 if it finds a problem. A check that cannot be made is shown as SKIPPED, and is not a ' +
+    'problem. The API token is sent only to the node itself, never to the other members.',
   examples: ['docker compose exec node aethel doctor'],
   run: async (context) => {
     const isRemoteNode = context.getOption('at') !== undefined;
@@ -96,8 +93,9 @@ export const DOCTOR_COMMAND: Command = {
   },
 };
 
-function formatFinding({ isFine, about, text, advice }: DoctorFinding): string {
-  const label = isFine ? 'ok     ' : 'PROBLEM';
+function formatFinding({ isFine, isSkipped, about, text, advice }: DoctorFinding): string {
+  const resultLabel = isFine ? 'ok     ' : 'PROBLEM';
+  const label = isSkipped === true ? 'SKIPPED' : resultLabel;
   const adviceLine = advice === null ? '' : `\n         -> ${advice}`;
   return `${label}  ${about}: ${text}${adviceLine}`;
 }
@@ -116,16 +114,15 @@ async function checkRunningNode(createClient: () => NodeClient): Promise<readonl
     return [{ about: 'node', isFine: false, text: getErrorMessage(error), advice }];
   }
 
-  const peerUrls = status.peers.map((peer) => peer.url).filter((url) => url !== null);
-  const peerClients = peerUrls.slice(0, MAX_PROBED_PEERS).map((url) => client.createPeerClient(url));
-  const probes = await Promise.all([client, ...peerClients].map(probeNode));
-  const successfulProbes = probes.filter((probe) => probe !== null);
+  const probes = await probeMembers(client, status);
 
+  // A failing address comes first, because it is often the cause of the problems of the node and its members.
   return [
+    ...checkAddresses(status),
     ...checkNodeConditions(status),
     ...checkMembers(status),
-    ...checkAddresses(status),
-    ...checkClocksAndVersions(successfulProbes),
+    ...checkClocksAndVersions(probes.results),
+    ...reportSkippedProbes(probes.skipped),
     ...checkDiskSpace(),
   ];
 }
@@ -206,11 +203,27 @@ export function checkMembers(status: StatusResponse): readonly DoctorFinding[] {
 
 /** Reports each configured address that fails, with the step that failed and the latest error. */
 function checkAddresses(status: StatusResponse): readonly DoctorFinding[] {
-  return (status.address_failures ?? []).map(({ address, step, reason, duration_ms: durationMs }) => {
-    const { name, advice } = CONNECTION_STEP_TEXTS[step];
-    const text = `${address} has failed for ${Math.round(durationMs / 1_000)} s, at ${name}: ${reason}`;
-    return { about: 'addresses', isFine: false, text, advice };
+  return (status.address_failures ?? []).map((failure) => {
+    const { address, step, reason, duration_ms: durationMs } = failure;
+    const stepName = CONNECTION_STEP_TEXTS[step].name;
+    const text = `${address} has failed for ${Math.round(durationMs / 1_000)} s, at ${stepName}: ${reason}`;
+    return { about: 'addresses', isFine: false, text, advice: getAddressAdvice(failure, status) };
   });
+}
+
+function getAddressAdvice({ address, step, reason }: AddressFailure, status: StatusResponse): string {
+  // Behind a proxy, the proxy resolves the host name, so a misspelt name never fails at the step `dns`.
+  if (SERVER_ERROR_PATTERN.test(reason))
+    return (
+      'A proxy or gateway may be unable to resolve or reach the host. Check the spelling of the host name and the ' +
+      'port, and that the node there is running.'
+    );
+
+  const { advice } = CONNECTION_STEP_TEXTS[step];
+  const isDirectAttempt = step === 'dns' || step === 'connect';
+  const mayNeedProxy = status.dial_out_only === true && isDirectAttempt && address.startsWith('http');
+  if (!mayNeedProxy) return advice;
+  return `${advice} To use a proxy, set HTTP_PROXY for http:// URLs and HTTPS_PROXY for https:// URLs.`;
 }
 
 /** Returns a finding if one of the two transports to a reachable peer does not work, and an empty list otherwise. */
@@ -241,11 +254,29 @@ function checkAbsentMembers(status: StatusResponse): readonly DoctorFinding[] {
   return expectedMembers.map(({ peer_id: peerId }): DoctorFinding => {
     const url = status.peers.find((peer) => peer.peer_id === peerId)?.url ?? null;
     const memberName = url === null ? peerId : `${peerId} (${url})`;
-    const advice =
-      'Start that member, or check the network. If the member is gone ' +
-      'permanently, remove it with `aethel member forget ID`.';
+    const advice = getAbsentMemberAdvice(status, url);
     return { about: 'members', isFine: false, text: `${memberName} is unreachable`, advice };
   });
+}
+
+/** @param url The URL at which the node has reached the member before, or null if there is none. */
+function getAbsentMemberAdvice(status: StatusResponse, url: string | null): string {
+  const hasFailingAddresses = (status.address_failures ?? []).length > 0;
+  const addressAdvice = hasFailingAddresses ? 'Fix the failing addresses first. ' : '';
+
+  // Only a node that accepts connections learns that a member only dials out, so this node cannot be sure.
+  const mayBothOnlyDialOut = status.dial_out_only === true && url === null;
+  if (mayBothOnlyDialOut)
+    return (
+      `${addressAdvice}This node only dials out. If that member does too, it may be healthy: two such sites cannot ` +
+      'reach each other, and exchange their data through the other sites. Run `aethel doctor` at a site that ' +
+      'accepts connections to see whether the member is running.'
+    );
+
+  return (
+    `${addressAdvice}Start that member, or check the network. Remove the member with \`aethel member forget ID\` ` +
+    'only if it will never return.'
+  );
 }
 
 /**
@@ -260,10 +291,14 @@ export function checkClocksAndVersions(probes: readonly ProbeResult[]): readonly
 }
 
 function checkClocks(reference: ProbeResult, peers: readonly ProbeResult[]): readonly DoctorFinding[] {
+  if (peers.length === 0)
+    return [createSkippedFinding('clocks', 'there is no second clock to compare with', null)];
+
   const skewedPeers = peers.filter(
     (peer) => Math.abs(peer.clockOffsetMs - reference.clockOffsetMs) > MAX_CLOCK_SKEW_MS,
   );
-  if (skewedPeers.length === 0) return [createOkFinding('clocks', `${peers.length + 1} agree`)];
+  if (skewedPeers.length === 0)
+    return [createOkFinding('clocks', `the clocks of ${peers.length + 1} nodes agree`)];
 
   return skewedPeers.map((peer): DoctorFinding => {
     const skewSeconds = Math.round((peer.clockOffsetMs - reference.clockOffsetMs) / 1_000);
@@ -280,8 +315,9 @@ function checkVersions(reference: ProbeResult, peers: readonly ProbeResult[]): r
   const allVersions = [reference, ...peers].map((probe) => probe.version);
   const versions = [...new Set(allVersions)];
   const hasOneVersion = versions.length === 1;
+  const subject = peers.length === 0 ? `${reference.url} runs` : `${allVersions.length} nodes run`;
   const text = hasOneVersion
-    ? `all nodes run ${versions[0]}`
+    ? `${subject} ${versions[0]}`
     : `the nodes run different versions: ${versions.join(', ')}`;
   const advice = hasOneVersion ? null : 'Finish the upgrade: run one version on all nodes.';
 
@@ -289,6 +325,19 @@ function checkVersions(reference: ProbeResult, peers: readonly ProbeResult[]): r
   if (reference.version !== VERSION)
     findings.push(createOkFinding('versions', `this command-line tool is version ${VERSION}`));
   return findings;
+}
+
+/** Names the members whose clocks and versions are unknown, in one finding for each reason. */
+function reportSkippedProbes(skippedProbes: readonly SkippedProbe[]): readonly DoctorFinding[] {
+  const reasons = [...new Set(skippedProbes.map((probe) => probe.reason))];
+
+  return reasons.map((reason, index) => {
+    const names = skippedProbes.filter((probe) => probe.reason === reason).map((probe) => probe.name);
+    const text = `clock and version not checked for ${names.join(', ')}: ${reason}`;
+    const isLast = index === reasons.length - 1;
+    const advice = isLast ? 'On the machines of those members, run `date -u` and `aethel --version`.' : null;
+    return createSkippedFinding('clocks', text, advice);
+  });
 }
 
 /** Checks the disk that holds the state directory. Returns an empty list if that directory is not on this machine. */
@@ -305,28 +354,12 @@ function checkDiskSpace(): readonly DoctorFinding[] {
   return [{ about: 'room', isFine: false, text, advice: 'Free some space, or move to a larger disk.' }];
 }
 
-/**
- * Fetches a node's version and the offset of its clock. Returns null if the node does not respond, because
- * `checkMembers` already reports unreachable members.
- */
-async function probeNode(client: NodeClient): Promise<ProbeResult | null> {
-  try {
-    const requestedAtMs = Date.now();
-    const response = await client.requestStream('/metrics', { idleTimeoutMs: PROBE_TIMEOUT_MS });
-
-    // The node is assumed to have read its clock halfway between the request and the response.
-    const midpointMs = (requestedAtMs + Date.now()) / 2;
-    const nodeTimeMs = Date.parse(response.headers.date ?? '');
-
-    const chunks: Buffer[] = [];
-    for await (const chunk of response) chunks.push(chunk as Buffer);
-    const metricsText = Buffer.concat(chunks).toString('utf8');
-    const version = VERSION_METRIC_PATTERN.exec(metricsText)?.[1] ?? 'unknown';
-
-    return { url: client.url, version, clockOffsetMs: nodeTimeMs - midpointMs };
-  } catch {
-    return null;
-  }
+function createSkippedFinding(
+  about: DoctorFinding['about'],
+  text: string,
+  advice: string | null,
+): DoctorFinding {
+  return { about, isFine: true, isSkipped: true, text, advice };
 }
 
 function createOkFinding(about: DoctorFinding['about'], text: string): DoctorFinding {

@@ -48,7 +48,7 @@ const UNKNOWN_AUTHORITY_PATTERN =
 export const ISOLATED_NODE_WARNING =
   'the node reaches no other member, so its data may be old; run `aethel doctor`, or use another node with --at';
 
-/** Sends requests to one node. */
+/** Sends requests to one node. It follows no redirects, so the token reaches only that node's URL. */
 export class NodeClient {
   /** The base URL of the node, without a trailing slash. */
   readonly url: string;
@@ -74,12 +74,13 @@ export class NodeClient {
   }
 
   /**
-   * Creates a client for another node, with the same credentials. Nodes always report their peers' URLs with `http://`.
-   * If the cluster uses TLS, that is changed to `https://`, so that the token is not sent in plain text.
+   * Creates a client for a URL that a node has reported. The client has no token, because a member can advertise any
+   * URL. It keeps the client certificate, which a server cannot reuse. If the cluster uses TLS, `http://` is changed to
+   * `https://`, because nodes report the URLs that they discover with `http://`.
    */
   createPeerClient(peerUrl: string): NodeClient {
     const url = this.#tls ? peerUrl.replace(/^http:/, 'https:') : peerUrl;
-    return new NodeClient(url, this.#token, this.#tls, this.#proxies);
+    return new NodeClient(url, null, this.#tls, this.#proxies);
   }
 
   /**

@@ -148,7 +148,7 @@ needs(SITE_TOOLS).describe('a site behind an HTTPS-only proxy', () => {
 
 const TINYPROXY = `Port 3128\nListen ${GATE.fromBranch}\nConnectPort 443\nTimeout 30\n`;
 
-/** As docs/how-to/swarm.md recommends: one server for each node, and nothing but the members' route. */
+/** As docs/how-to/run.md recommends: one server for each node, and nothing but the members' route. */
 const NGINX = `daemon off; master_process off; pid nginx.pid; events {}
 http {
   access_log off;
