@@ -17,7 +17,7 @@ import { getNodeUrl, reservePorts, type NodeBuild } from '../nodes.ts';
 import { formatNumber } from '../report.ts';
 import { runInSandbox, type Sandbox } from '../sandbox.ts';
 import { computeMedian, createOnlyOption, type ResultRow, type Suite, type SuiteContext } from '../suite.ts';
-import { measureFullLoad, measureProcessorCost } from './costs.ts';
+import { measureFullLoad, measureProcessorCost, type FullLoadResult } from './costs.ts';
 import {
   createPayer,
   createReplicatedWriter,
@@ -42,7 +42,10 @@ const CLIENT_DESCRIPTIONS: Readonly<Record<ClientName, string>> = {
 const BUSY_LOOP_COUNT = 6;
 /** A busy loop exits by itself after this time. The benchmark normally kills it much earlier. */
 const MAX_BUSY_LOOP_MS = 120_000;
-const LOAD_MS = 5_000;
+const WRITE_KINDS = ['plain', 'majority'] as const;
+const WARM_UP_MS = 4_000;
+const TURN_MS = 1_000;
+const TURN_COUNT = 4;
 const MIN_RATE_RATIO = 0.95;
 const MAX_HEDGED_PERCENT = 5;
 
@@ -165,16 +168,15 @@ async function compareFullLoad(
   const pairs: Pair<Record<string, number>>[] = [];
 
   for (let pairIndex = 0; pairIndex < pairCount; pairIndex += 1) {
-    // Each measurement uses a new cluster, because V8 optimises each process differently.
-    const pair = await runForBothBuilds(pairIndex, (versionName) =>
-      runOnTestCluster(versions[versionName], 0, signal, async (testCluster) => {
-        const rates: Record<string, number> = {};
-        for await (const { name, writesPerSecond, hedgedPercent } of runLoads(testCluster)) {
-          rates[name] = writesPerSecond;
-          if (versionName === 'new')
-            maxHedgedPercents.set(name, Math.max(hedgedPercent, maxHedgedPercents.get(name) ?? 0));
+    // Each pair has new clusters, because V8 optimises each process differently.
+    const pair: Pair<Record<string, number>> = { old: {}, new: {} };
+    await runOnTestCluster(versions.old, 0, signal, (oldCluster) =>
+      runOnTestCluster(versions.new, 0, signal, async (newCluster) => {
+        for await (const { name, results } of runLoads({ old: oldCluster, new: newCluster }, pairIndex)) {
+          pair.old[name] = results.old.writesPerSecond;
+          pair.new[name] = results.new.writesPerSecond;
+          maxHedgedPercents.set(name, Math.max(results.new.hedgedPercent, maxHedgedPercents.get(name) ?? 0));
         }
-        return rates;
       }),
     );
     const ratios = Object.entries(pair.new).map(([name, rate]) =>
@@ -195,18 +197,48 @@ async function compareFullLoad(
   ]);
 }
 
-/** Warms the cluster up, and measures both kinds of write, first alone and then beside busy loops. */
-async function* runLoads({ plain, majority, nodeUrls, sandbox }: TestCluster) {
-  for (const cluster of [plain, majority]) await measureFullLoad(cluster, nodeUrls, LOAD_MS);
+/** Warms the clusters up, and measures both kinds of write, first alone and then beside busy loops. */
+async function* runLoads(clusters: Pair<TestCluster>, pairIndex: number) {
+  for (const kind of WRITE_KINDS) {
+    await runForBothBuilds(pairIndex, (versionName) =>
+      measureFullLoad(clusters[versionName][kind], clusters[versionName].nodeUrls, WARM_UP_MS),
+    );
+  }
 
   for (const busyLoopCount of [0, BUSY_LOOP_COUNT]) {
     for (let i = 0; i < busyLoopCount; i += 1)
-      sandbox.registerProcess(spawnBusyProcess(MAX_BUSY_LOOP_MS, { detached: true }));
+      clusters.new.sandbox.registerProcess(spawnBusyProcess(MAX_BUSY_LOOP_MS, { detached: true }));
 
     const condition = busyLoopCount === 0 ? 'full load' : `full load beside ${busyLoopCount} busy loops`;
-    yield { name: `${condition}: plain writes`, ...(await measureFullLoad(plain, nodeUrls, LOAD_MS)) };
-    yield { name: `${condition}: w=majority`, ...(await measureFullLoad(majority, nodeUrls, LOAD_MS)) };
+    for (const kind of WRITE_KINDS) {
+      const name = `${condition}: ${kind === 'plain' ? 'plain writes' : 'w=majority'}`;
+      yield { name, results: await measureInTurns(clusters, kind, pairIndex) };
+    }
   }
+}
+
+/**
+ * Puts the two clusters under load in short turns, and returns the mean results of each. The speed of a shared machine
+ * drifts by a quarter within a minute, and short turns expose both builds to the same drift.
+ */
+async function measureInTurns(
+  clusters: Pair<TestCluster>,
+  kind: (typeof WRITE_KINDS)[number],
+  pairIndex: number,
+): Promise<Pair<FullLoadResult>> {
+  const turns: Pair<FullLoadResult>[] = [];
+  for (let turnIndex = 0; turnIndex < TURN_COUNT; turnIndex += 1) {
+    const turn = await runForBothBuilds(pairIndex + turnIndex, (versionName) =>
+      measureFullLoad(clusters[versionName][kind], clusters[versionName].nodeUrls, TURN_MS),
+    );
+    turns.push(turn);
+  }
+
+  const computeMeans = (results: readonly FullLoadResult[]): FullLoadResult => ({
+    writesPerSecond: results.reduce((sum, result) => sum + result.writesPerSecond, 0) / TURN_COUNT,
+    hedgedPercent: results.reduce((sum, result) => sum + result.hedgedPercent, 0) / TURN_COUNT,
+  });
+  return { old: computeMeans(turns.map((turn) => turn.old)), new: computeMeans(turns.map((turn) => turn.new)) };
 }
 
 async function compareProcessorCost(

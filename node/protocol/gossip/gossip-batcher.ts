@@ -52,6 +52,11 @@ export class GossipBatcher {
     return this.#pauseMs;
   }
 
+  /** Whether the cluster is so busy that the pause has reached its upper limit. */
+  get isAtMaxPause(): boolean {
+    return this.#pauseMs >= this.#options.maxPauseMs;
+  }
+
   /** Ends the current pause, so that the next batch is due at once. */
   skipPause(): void {
     this.#pauseMs = 0;

@@ -391,9 +391,9 @@ export class Gossip {
     const { step, self, partialView, listPeerIds } = this.#dependencies;
     const { maxPushFanout } = this.#options;
     const ownRecords = batch.filter((record) => record.dot.author === self);
-    // Every member responds to a request for receipts, which only a small cluster can afford.
-    const usesReceipts =
-      ownRecords.length > 0 && !partialView.isLargeCluster() && partialView.countMembers() <= maxPushFanout;
+    // Every member responds to a request for receipts, which only a small cluster with spare capacity can afford.
+    const isSmallCluster = !partialView.isLargeCluster() && partialView.countMembers() <= maxPushFanout;
+    const usesReceipts = ownRecords.length > 0 && isSmallCluster && !this.#batcher.isAtMaxPause;
 
     const batchNumber = this.#acks.registerBatch(batch) ?? (usesReceipts ? this.#takeReceiptNumber() : null);
     const awaited = batchNumber === null ? null : { by: self, number: batchNumber };

@@ -40,7 +40,7 @@ export interface GossipOptions {
   readonly receiptIntervalMs: number;
   /**
    * While a busy cluster pauses between batches, at most one in this many batches requests receipts. The default is 5.
-   * Under full load, a receipt for every batch would double the number of messages.
+   * A receipt for every batch would double the number of messages. At the longest pause, no batch requests receipts.
    */
   readonly batchesPerReceipt: number;
   readonly hedges: HedgeOptions;
