@@ -13,7 +13,7 @@ install_needs() {
       docker) needs_docker=true ;;
       test-programs)
         programs+=(strace mkfs.ext4=e2fsprogs promtool=prometheus amtool=prometheus-alertmanager squid nginx haproxy)
-        programs+=(ip=iproute2)
+        programs+=(ip=iproute2 tinyproxy=tinyproxy-bin)
         ;;
       browser) has_program google-chrome || programs+=('chromium=chromium fonts-inter') ;;
       namespaces) programs+=(slirp4netns ip=iproute2 iptables) ;;

@@ -8,7 +8,13 @@ import { request as requestHttp, type IncomingMessage, type OutgoingHttpHeaders 
 import { request as requestHttps } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
 import { getErrorCode, CommandError, EXIT_CODE, getErrorMessage, RefusedError } from '../errors.ts';
-import { HTTP_PROXY_AUTHENTICATION_REQUIRED, LOGIN_REFUSED_CODE } from '../system/network/proxy-login.ts';
+import { systemClock } from '../system/clock.ts';
+import { createLoginCheck } from '../system/network/proxy-login-check.ts';
+import {
+  HTTP_PROXY_AUTHENTICATION_REQUIRED,
+  ProxyLogin,
+  type ProxiedRequestResult,
+} from '../system/network/proxy-login.ts';
 import { createSocketPool, NO_PROXIES, type Proxies } from '../system/network/socket-pool.ts';
 
 /** A response of the node, with its body as text. */
@@ -141,11 +147,27 @@ export class NodeClient {
     try {
       [response] = (await once(request, 'response')) as [IncomingMessage];
     } catch (error) {
-      throw this.#createConnectionError(error);
+      const isRefused = await this.#isProxyLoginRefused(proxyOrigin, {
+        kind: 'error',
+        url: this.url,
+        code: getErrorCode(error),
+      });
+      throw isRefused ? this.#createProxyLoginError() : this.#createConnectionError(error);
     }
 
     const status = response.statusCode ?? 0;
-    if (status === HTTP_PROXY_AUTHENTICATION_REQUIRED) {
+    const result: ProxiedRequestResult = {
+      kind: 'response',
+      url: this.url,
+      status,
+      hasChallenge: 'proxy-authenticate' in response.headers,
+      serverChallenge: response.headers['www-authenticate'],
+      isSocketReused: false,
+    };
+    if (
+      status === HTTP_PROXY_AUTHENTICATION_REQUIRED ||
+      (await this.#isProxyLoginRefused(proxyOrigin, result))
+    ) {
       response.destroy();
       throw this.#createProxyLoginError();
     }
@@ -153,6 +175,13 @@ export class NodeClient {
     const isAnyStatusAccepted = options.expectedStatuses === null;
     if (isSuccess(status) || isAnyStatusAccepted) return response;
     throw this.#createRefusedError(status, await this.#readBody(response));
+  }
+
+  async #isProxyLoginRefused(proxyOrigin: string | null, result: ProxiedRequestResult): Promise<boolean> {
+    if (proxyOrigin === null) return false;
+
+    const login = new ProxyLogin(systemClock, createLoginCheck(this.#proxies), proxyOrigin);
+    return (await login.recordResultAndCheck(result)) !== null;
   }
 
   #createHeaders({ body, isLenient }: Pick<NodeRequestOptions, 'body' | 'isLenient'>): OutgoingHttpHeaders {
@@ -188,7 +217,6 @@ export class NodeClient {
   /** Explains why a request got no response, with advice for the common TLS mistakes. */
   #createConnectionError(error: unknown): CommandError {
     const code = getErrorCode(error);
-    if (code === LOGIN_REFUSED_CODE) return this.#createProxyLoginError();
     if (code.endsWith('CERTIFICATE_REQUIRED'))
       return new RefusedError(
         `${this.url} requires a client certificate: save the output of \`aethel tls client\` to a file, and pass ` +
@@ -214,10 +242,10 @@ export class NodeClient {
     return this.#createUnreachableError(error);
   }
 
-  /** Commands do not retry after a refusal, so a wrong password causes only one failed login. */
+  /** Commands do not retry after a refusal, so that a wrong password does not lock the account. */
   #createProxyLoginError(): CommandError {
     return new RefusedError(
-      `the proxy for ${this.url} refused the login (407): check the user and the password in HTTP_PROXY or ` +
+      `the proxy for ${this.url} refused the login: check the user and the password in HTTP_PROXY or ` +
         'HTTPS_PROXY, or add the host to NO_PROXY',
       HTTP_PROXY_AUTHENTICATION_REQUIRED,
     );

@@ -9,8 +9,6 @@ describe('an invalid proxy variable', () => {
     [{ HTTP_PROXY: 'http://user:hunter2@proxy:3128/path' }, 'HTTP_PROXY'],
     [{ HTTP_PROXY: 'http://user:hunter2%@proxy:3128' }, 'HTTP_PROXY'],
     [{ HTTP_PROXY: 'http://%ff:hunter2@proxy:3128' }, 'HTTP_PROXY'],
-    [{ HTTP_PROXY: 'http://proxy:3128', NO_PROXY: 'localhost;127.0.0.1' }, 'NO_PROXY'],
-    [{ HTTP_PROXY: 'http://proxy:3128', NO_PROXY: 'localhost,<local>' }, 'NO_PROXY'],
     [{ HTTP_PROXY: 'http://proxy:3128', NO_PROXY: 'a '.repeat(257) }, 'NO_PROXY'],
   ];
 
@@ -38,6 +36,14 @@ describe('an invalid proxy variable', () => {
     const { problems, warnings } = read(env, { ...NOBODY, latticeNodes: ['https://node'] });
     expect([problems, warnings]).toEqual([['HTTPS_PROXY'], ['HTTP_PROXY']]);
   });
+});
+
+it.each(['<local>', 'fe80::1%eth0', 'a;b'])('ignores the entry %s of NO_PROXY with a warning', (entry) => {
+  const env = { HTTP_PROXY: 'http://proxy:3128', NO_PROXY: `${entry},bank.example` };
+
+  const result = read(env, { ...NOBODY, latticeNodes: ['http://node:8000'] });
+
+  expect(result).toMatchObject({ exempt: ['bank.example'], problems: [], warnings: ['NO_PROXY'] });
 });
 
 it('compares international names in their DNS form', () => {

@@ -2,7 +2,8 @@
  * Reads HTTP_PROXY, HTTPS_PROXY and NO_PROXY, which set the proxies through which a node reaches its peers over HTTP.
  *
  * A container engine or a shell often sets these variables for all programs. So a mistake in them keeps a node from
- * starting only if that node would use the proxy. For any other node, the mistake is a warning.
+ * starting only if that node would use the proxy. For any other node, the mistake is a warning. An invalid entry of
+ * NO_PROXY is always only a warning, because curl ignores it, and other programs may understand it.
  */
 import { parseNoProxyEntry, parseProxyUrl, splitNoProxyList } from '../system/network/proxy-variables.ts';
 import { getHost, isLoopbackHost, type Proxies } from '../system/network/socket-pool.ts';
@@ -50,11 +51,19 @@ export function readProxies(
   const usesHttpProxy = hasHttpPeers && env['HTTP_PROXY'] !== undefined;
   const usesHttpsProxy = hasHttpsPeers && env['HTTPS_PROXY'] !== undefined;
   const reportNoProxyMistake = usesHttpProxy || usesHttpsProxy ? reportProblem : reportWarning;
-  return { http, https, exempt: parseNoProxyList(env['NO_PROXY'] ?? '', reportNoProxyMistake) };
+  return {
+    http,
+    https,
+    exempt: parseNoProxyList(env['NO_PROXY'] ?? '', reportNoProxyMistake, reportWarning),
+  };
 }
 
-/** Returns the distinct valid entries of NO_PROXY, and reports the invalid entries. */
-function parseNoProxyList(value: string, reportMistake: ProblemReporter): readonly string[] {
+/** Returns the distinct valid entries of NO_PROXY, and warns of the invalid entries. */
+function parseNoProxyList(
+  value: string,
+  reportMistake: ProblemReporter,
+  reportWarning: ProblemReporter,
+): readonly string[] {
   const entries = splitNoProxyList(value);
   if (entries.length > MAX_NO_PROXY_ENTRIES)
     reportMistake(
@@ -72,9 +81,10 @@ function parseNoProxyList(value: string, reportMistake: ProblemReporter): readon
 
   if (invalidEntries.length > 0) {
     const examples = formatInvalidItems(invalidEntries, value);
-    reportMistake(
+    reportWarning(
       'NO_PROXY',
-      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or spaces (not ${examples})`,
+      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or spaces (not ${examples}); ` +
+        'such entries are ignored',
     );
   }
   return [...validEntries];

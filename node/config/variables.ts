@@ -313,7 +313,8 @@ export const OTHER_VARIABLE_DESCRIPTIONS: Readonly<
   AETHEL_CLUSTER_KEY_ACCEPTED: 'A second key that members may use while the cluster key changes.',
   AETHEL_API_TOKEN: 'A bearer token with full access to the API.',
   AETHEL_ENV_FILE: 'The file to read instead of `.env`. Set it in the environment.',
-  HTTP_PROXY: 'The proxy for peers with `http://` URLs. It may contain `user:password@`.',
+  HTTP_PROXY:
+    'The proxy for peers with `http://` URLs. It may contain `user:password@`. The default port is 1080.',
   HTTPS_PROXY: 'The proxy that tunnels to peers with `https://` URLs.',
   NO_PROXY:
     'Hosts to reach directly, as in curl: `domain` with its subdomains, `10.0.0.0/8` or `*`. Also accepted are ' +

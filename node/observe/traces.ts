@@ -36,6 +36,7 @@ import {
 } from '@opentelemetry/sdk-trace';
 import type { Clock, BatchWriter, Logger, WriteOutcomeWithRoot } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
+import { createLoginCheck } from '../system/network/proxy-login-check.ts';
 import { ProxyLogin, type ProxiedRequestResult } from '../system/network/proxy-login.ts';
 import { createSocketPool, NO_PROXIES, type Proxies } from '../system/network/socket-pool.ts';
 import { VERSION } from '../version.ts';
@@ -238,36 +239,38 @@ function createExporter(
   onExportEnded: (failure: string | null) => void,
 ): SpanExporter {
   const { agent, proxyOrigin } = createSocketPool(url, proxies);
-  const proxyLogin = proxyOrigin === null ? null : new ProxyLogin(clock, proxyOrigin);
+  const proxyLogin =
+    proxyOrigin === null ? null : new ProxyLogin(clock, createLoginCheck(proxies), proxyOrigin);
   const otlpExporter = new OTLPTraceExporter({
     url: `${url}/v1/traces`,
     timeoutMillis: EXPORTER_TIMEOUT_MS,
     httpAgentOptions: () => agent,
   });
 
+  const exportBatch = async (spans: Parameters<SpanExporter['export']>[0]): Promise<ExportResult> => {
+    const loginProblem = proxyLogin === null ? null : await proxyLogin.waitForTurn();
+    if (loginProblem !== null) {
+      onExportEnded(loginProblem);
+      return { code: ExportResultCode.FAILED };
+    }
+
+    let timeoutMessage: string | null = null;
+    const cancelDeadline = clock.setTimer(EXPORT_DEADLINE_MS, () => {
+      timeoutMessage = `no complete response within ${EXPORT_DEADLINE_MS} ms`;
+      // Destroying the agent closes its sockets, which ends the export with an error.
+      agent.destroy();
+    });
+    const result = await new Promise<ExportResult>((resolve) => otlpExporter.export(spans, resolve));
+    cancelDeadline();
+
+    const refusal = await proxyLogin?.recordResultAndCheck(toProxiedRequestResult(url, result));
+    onExportEnded(refusal ?? timeoutMessage ?? result.error?.message ?? null);
+    return result;
+  };
+
   return {
     export: (spans, onResult) => {
-      // Only one export runs at a time, so an export never has to wait for its turn at the proxy.
-      const loginProblem = proxyLogin?.problem ?? null;
-      if (loginProblem !== null) {
-        onExportEnded(loginProblem);
-        onResult({ code: ExportResultCode.FAILED });
-        return;
-      }
-
-      let timeoutMessage: string | null = null;
-      const cancelDeadline = clock.setTimer(EXPORT_DEADLINE_MS, () => {
-        timeoutMessage = `no complete response within ${EXPORT_DEADLINE_MS} ms`;
-        // Destroying the agent closes its sockets, which ends the export with an error.
-        agent.destroy();
-      });
-
-      otlpExporter.export(spans, (result) => {
-        cancelDeadline();
-        proxyLogin?.recordResult(toProxiedRequestResult(url, result));
-        onExportEnded(timeoutMessage ?? result.error?.message ?? null);
-        onResult(result);
-      });
+      exportBatch(spans).then(onResult, (error: Error) => onResult({ code: ExportResultCode.FAILED, error }));
     },
     shutdown: () => otlpExporter.shutdown(),
   };
@@ -275,11 +278,18 @@ function createExporter(
 
 /**
  * The exporter reveals neither headers nor sockets, so every 407 to an http:// request counts as a refused login. A
- * collector that sends this status pauses only the exports to itself.
+ * collector that sends this status pauses only the exports to itself. Every 401 leads to a check of the login.
  */
 function toProxiedRequestResult(url: string, { error }: ExportResult): ProxiedRequestResult {
   // The exporter reports an HTTP status as the error's code.
   const statusOrCode: unknown = error === undefined ? HTTP_OK : Reflect.get(error, 'code');
-  if (typeof statusOrCode !== 'number') return { kind: 'error', code: statusOrCode };
-  return { kind: 'response', url, status: statusOrCode, hasChallenge: true, isSocketReused: false };
+  if (typeof statusOrCode !== 'number') return { kind: 'error', url, code: statusOrCode };
+  return {
+    kind: 'response',
+    url,
+    status: statusOrCode,
+    hasChallenge: true,
+    serverChallenge: 'Basic',
+    isSocketReused: false,
+  };
 }

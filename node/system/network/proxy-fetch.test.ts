@@ -16,6 +16,7 @@ beforeEach(async () => {
     if (request.url === '/stream') response.write('first event');
     else if (request.url === '/empty') response.writeHead(204).end();
     else if (request.url === '/lie') response.writeHead(407, { 'proxy-authenticate': 'Basic' }).end();
+    else if (request.url === '/reset') request.socket.destroy();
     else {
       response.writeHead(201, { 'x-token': request.headers.authorization ?? '' });
       void text(request).then((body) => response.end(`${request.method} ${body}`));
@@ -111,6 +112,14 @@ it("returns a server's own 407, and keeps using the proxy", async () => {
   const proxyFetch = createProxyFetch({ HTTP_PROXY: proxy.url });
 
   expect((await proxyFetch(`http://liar.test:${port}/lie`)).status).toBe(407);
+  expect((await proxyFetch(`http://node.test:${port}/empty`)).status).toBe(204);
+});
+
+it("keeps using a proxy that demands a login only for tunnels after a server's reset", async () => {
+  const proxyFetch = createProxyFetch({ HTTP_PROXY: proxy.url });
+  proxy.mood = 'login-for-tunnels';
+
+  expect(await proxyFetch(`http://liar.test:${port}/reset`).catch(isProxyLoginError)).toBe(false);
   expect((await proxyFetch(`http://node.test:${port}/empty`)).status).toBe(204);
 });
 

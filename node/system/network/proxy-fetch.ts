@@ -12,6 +12,7 @@ import { getErrorCode } from '../../errors.ts';
 import type { Clock } from '../../ports.ts';
 import { systemClock } from '../clock.ts';
 import type { Env } from '../env.ts';
+import { createLoginCheck } from './proxy-login-check.ts';
 import { LOGIN_REFUSED_CODE, ProxyLogin } from './proxy-login.ts';
 import {
   normalizeProxyVariables,
@@ -51,7 +52,8 @@ export function createProxyFetch(env: Env, clock: Clock = systemClock): typeof f
     const { agent, proxyOrigin } = pool;
     if (proxyOrigin === null) return fetch(input, init);
 
-    const login = loginsByProxy.get(proxyOrigin) ?? new ProxyLogin(clock, proxyOrigin);
+    const login =
+      loginsByProxy.get(proxyOrigin) ?? new ProxyLogin(clock, createLoginCheck(proxies), proxyOrigin);
     loginsByProxy.set(proxyOrigin, login);
 
     const request = new Request(input, init);
@@ -105,16 +107,21 @@ async function sendAfterLogin(
   try {
     sentRequest = await sendRequest(request, agent, signal);
   } catch (error) {
-    const refusal = login.recordResult({ kind: 'error', code: getErrorCode(error) });
+    const refusal = await login.recordResultAndCheck({
+      kind: 'error',
+      url: request.url,
+      code: getErrorCode(error),
+    });
     throw refusal === null ? error : createLoginError(refusal);
   }
 
   const { response, isSocketReused } = sentRequest;
-  const refusal = login.recordResult({
+  const refusal = await login.recordResultAndCheck({
     kind: 'response',
     url: request.url,
     status: response.statusCode ?? 0,
     hasChallenge: 'proxy-authenticate' in response.headers,
+    serverChallenge: response.headers['www-authenticate'],
     isSocketReused,
   });
   if (refusal === null) return response;

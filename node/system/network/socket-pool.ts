@@ -103,7 +103,7 @@ export function getHost(url: URL): string {
   return url.hostname.replace(/^\[|\]$/g, '');
 }
 
-function getPort(url: URL): number {
+export function getPort(url: URL): number {
   const defaultPort = url.protocol === 'https:' ? 443 : 80;
   return url.port === '' ? defaultPort : Number(url.port);
 }
@@ -149,14 +149,15 @@ function matchesAddressEntry(entry: string, address: string, port: string): bool
   const requiredPort = bracketMatch?.[2];
   if (requiredPort !== undefined && requiredPort !== port) return false;
 
-  return parseAddressRange(addressRange).check(address, getIpFamily(address));
+  const family = getIpFamily(address);
+  return parseAddressRange(addressRange, family).check(address, family);
 }
 
 /**
  * Parses an IP address, a range of addresses or a CIDR block. The resulting `BlockList` serves only as a set of
- * addresses. The set is empty for any other text.
+ * addresses. The set is empty for any other text, and for addresses of the other family.
  */
-function parseAddressRange(text: string): BlockList {
+function parseAddressRange(text: string, family: 'ipv4' | 'ipv6'): BlockList {
   const match = ADDRESS_RANGE_PATTERN.exec(text);
   const firstAddress = match?.[1] ?? '';
   const prefixLength = match?.[2];
@@ -164,10 +165,10 @@ function parseAddressRange(text: string): BlockList {
 
   const addresses = new BlockList();
   try {
-    if (prefixLength === undefined) addresses.addRange(firstAddress, lastAddress, getIpFamily(firstAddress));
-    else addresses.addSubnet(firstAddress, Number(prefixLength), getIpFamily(firstAddress));
+    if (prefixLength === undefined) addresses.addRange(firstAddress, lastAddress, family);
+    else addresses.addSubnet(firstAddress, Number(prefixLength), family);
   } catch {
-    // The text is a host name, a reversed range, or a block whose prefix is too long. The set stays empty.
+    // The text is a host name, of the other family, a reversed range, or a block whose prefix is too long.
   }
   return addresses;
 }

@@ -11,6 +11,7 @@ import type { Socket } from 'node:net';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import {
   HTTP_PROXY_AUTHENTICATION_REQUIRED,
+  HTTP_UNAUTHORIZED,
   LOGIN_REFUSED_CODE,
   TUNNEL_REFUSED_CODE,
 } from './proxy-login.ts';
@@ -50,7 +51,9 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
       const socket = await super.connect(request, options);
       if (proxyStatus !== 200) {
         const message = `no tunnel through ${this.proxy.origin}: the proxy responded with status ${proxyStatus}`;
-        const isLoginRefused = proxyStatus === HTTP_PROXY_AUTHENTICATION_REQUIRED;
+        // tinyproxy 1.11.1 refuses a wrong password with 401. Only the proxy can respond to CONNECT.
+        const isLoginRefused =
+          proxyStatus === HTTP_UNAUTHORIZED || proxyStatus === HTTP_PROXY_AUTHENTICATION_REQUIRED;
         throw Object.assign(new Error(message), {
           code: isLoginRefused ? LOGIN_REFUSED_CODE : TUNNEL_REFUSED_CODE,
         });

@@ -15,8 +15,8 @@ export interface ForwardProxy {
   readonly asked: string[];
   /** number of connections through the proxy that are open now */
   readonly open: () => number;
-  /** How the proxy responds: normally, with 403, with 407, or (only to a CONNECT) not at all. */
-  mood: 'open' | 'mute' | 'forbidden' | 'wrong-password';
+  /** How the proxy responds: normally, with 403, with 407, or (only to a CONNECT) with 407 or not at all. */
+  mood: 'open' | 'mute' | 'forbidden' | 'wrong-password' | 'login-for-tunnels';
   readonly end: () => Promise<void>;
 }
 
@@ -70,7 +70,7 @@ export async function forwardProxy(): Promise<ForwardProxy> {
       near.on('end', () => near.destroy()).resume();
       return;
     }
-    const refusalStatus = REFUSAL_STATUSES[proxy.mood];
+    const refusalStatus = proxy.mood === 'login-for-tunnels' ? 407 : REFUSAL_STATUSES[proxy.mood];
     if (refusalStatus !== undefined) {
       near.end(`HTTP/1.1 ${refusalStatus} Refused\r\nContent-Length: 0\r\n\r\n`);
       return;

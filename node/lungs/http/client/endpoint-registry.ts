@@ -26,6 +26,7 @@ import { STATE_PATH } from '../member-protocol.ts';
 import { PROBE_TIMEOUT_FACTORS, type HttpLungTuning } from '../options.ts';
 import { ReverseChannel } from '../reverse/reverse-channel.ts';
 import type { HostResolver } from '../../../system/network/host-resolver.ts';
+import { createLoginCheck } from '../../../system/network/proxy-login-check.ts';
 import { ProxyLogin } from '../../../system/network/proxy-login.ts';
 import { createSocketPool, NO_PROXIES, type Proxies } from '../../../system/network/socket-pool.ts';
 import type { RunningRequests } from './running-requests.ts';
@@ -260,8 +261,9 @@ export class EndpointRegistry {
   }
 
   #getOrCreateLogin(proxyOrigin: string): ProxyLogin {
-    const login =
-      this.#loginsByProxy.get(proxyOrigin) ?? new ProxyLogin(this.#dependencies.clock, proxyOrigin);
+    const { clock, hostResolver } = this.#dependencies;
+    const checkLogin = createLoginCheck(this.#proxies, hostResolver.lookup);
+    const login = this.#loginsByProxy.get(proxyOrigin) ?? new ProxyLogin(clock, checkLogin, proxyOrigin);
     this.#loginsByProxy.set(proxyOrigin, login);
     return login;
   }

@@ -455,7 +455,8 @@ export class MemberClient {
       });
     } catch (error) {
       this.#byteCounter.count(findSocket(error), request.trafficKind);
-      const refusal = proxyLogin?.recordResult({ kind: 'error', code: getErrorCode(error) }) ?? null;
+      const refusal =
+        proxyLogin?.recordResult({ kind: 'error', url: endpoint.url, code: getErrorCode(error) }) ?? null;
       if (refusal !== null) return createFailure('proxy', refusal);
 
       const isLongPoll = request.longPollMs > 0;
@@ -470,6 +471,7 @@ export class MemberClient {
       url: endpoint.url,
       status,
       hasChallenge: 'proxy-authenticate' in headers,
+      serverChallenge: headers['www-authenticate'] as string | undefined,
       isSocketReused: (response.request as ClientRequest).reusedSocket,
     };
     const refusal = proxyLogin?.recordResult(result) ?? null;

@@ -36,6 +36,8 @@ describe('the path to a member', () => {
     ['http://11.1.2.3:8000', ['10.0.0.0/8'], true],
     ['http://[2001:db8::1]:8000', ['2001:db8::/32'], false],
     ['http://10.1.2.3:8000', ['10.0.0.0/99', '/8', 'nonsense/8'], true],
+    ['http://10.1.2.3:8000', ['::/0', '::ffff:0:0/96'], true],
+    ['http://[2001:db8::1]:8000', ['0.0.0.0/0'], true],
     ['http://member.test:8000', ['*'], false],
     ['http://member.test:8000', ['Member.Test'], false],
     ['http://a.member.test:8000', ['member.test'], false],
@@ -128,7 +130,7 @@ describe('HttpLung behind a proxy', () => {
       expect(proxy.asked).toHaveLength(1);
       expect(lung.listAddressFailures()[3]).toMatchObject({
         step: 'proxy',
-        reason: expect.stringContaining('refused the login (407)'),
+        reason: expect.stringContaining('refused the login'),
       });
 
       proxy.mood = 'open';
