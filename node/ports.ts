@@ -121,6 +121,8 @@ export type LungEffect =
       readonly bytes: Uint8Array;
       readonly timeoutMs: number;
     }
+  /** Ends the transfer of a request if it is still running. The lung need not report the request's outcome. */
+  | { readonly type: 'cancel-request'; readonly exchange: number }
   /** Closes the connections to the peer. The lung decides when to connect again. */
   | { readonly type: 'reset'; readonly peer: NodeId }
   /**

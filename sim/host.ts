@@ -531,6 +531,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       case 'send-receipt':
       case 'beat':
       case 'poll':
+      case 'cancel-request':
       case 'reset':
       case 'view':
       case 'timer':
@@ -578,6 +579,9 @@ export class Host implements ExchangeMachine, HttpMachine {
         );
       case 'send-response':
         return this.exchanges.sendResponse(effect.exchange, effect.message);
+      case 'cancel-request':
+        // A simulated transfer occupies nothing, and the core ignores its outcome.
+        return;
       case 'reset':
         return this.p2p.resetLink(this.#getHostById(effect.peer).number);
       case 'timer':

@@ -20,7 +20,7 @@ export interface TransferDeadlineDependencies {
   readonly getHealthMultiplier?: HealthMultiplierSource;
   /**
    * Returns the monotonic time of the peer's latest sign of life. The kernel hides the progress of an upload, so this
-   * time stands in for it until the first bytes arrive.
+   * time stands in for it until the first bytes arrive. With -Infinity, only the transfer's own bytes count.
    */
   readonly getPeerSeenAtMs: () => number;
   readonly onExpired: () => void;

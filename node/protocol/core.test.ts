@@ -34,6 +34,25 @@ it('knows that it lacks refused records until all members have its root, not jus
   expect(node.core.getSpaceUsage().lacksSpace).toBe(false);
 });
 
+describe('a request for an acknowledgement that gets no response', () => {
+  it.each([
+    ['gives way to a later write once its own write has timed out', 5_000, true],
+    ['continues while its own write is waiting', 60_000, false],
+  ])('%s', (_title, timeoutMs, isReplaced) => {
+    const node = new Node(1, ['http']);
+    node.run(3_000);
+    node.write({ need: 2, timeoutMs }, 1);
+    node.run(6_000);
+    expect(node.transfers).toHaveLength(1);
+    expect(node.cancelledExchanges).toEqual([]);
+
+    node.write({ need: 2, timeoutMs: 5_000 }, 2);
+
+    expect(node.cancelledExchanges).toEqual(isReplaced ? [node.transfers[0]] : []);
+    expect(node.transfers).toHaveLength(2);
+  });
+});
+
 describe('an idle node', () => {
   it('wakes with its heartbeats only', () => {
     const node = new Node(2);
@@ -358,6 +377,9 @@ class Node {
   readonly pollsAt = new Map<number, number>();
   readonly beatsAt = new Set<number>();
   readonly outcomes: WriteOutcome[] = [];
+  /** The numbers of the exchanges that carried records. No member responds to them. */
+  readonly transfers: number[] = [];
+  readonly cancelledExchanges: number[] = [];
   readonly silent = new Set<NodeId>();
   states: { readonly at: number; readonly peer: NodeId; readonly to: string }[] = [];
   timers = 0;
@@ -413,9 +435,9 @@ class Node {
     return peer;
   }
 
-  write(acks: { readonly need: number; readonly timeoutMs: number } | null): void {
+  write(acks: { readonly need: number; readonly timeoutMs: number } | null, request = 1): void {
     const entries = [{ key: 'k', value: '1' }];
-    this.step({ type: 'write', writes: [{ request: 1, entries, precondition: null, acks }] });
+    this.step({ type: 'write', writes: [{ request, entries, precondition: null, acks }] });
   }
 
   beatFrom(
@@ -506,10 +528,15 @@ class Node {
       case 'persist':
         this.kept.push(this.core.getMetadata().members.map(({ id }) => id));
         return;
+      case 'send-request':
+        if (effect.message.type === 'transfer') this.transfers.push(effect.exchange);
+        return;
+      case 'cancel-request':
+        this.cancelledExchanges.push(effect.exchange);
+        return;
       case 'publish':
       case 'acknowledge':
       case 'send-receipt':
-      case 'send-request':
       case 'send-response':
       case 'reset':
       case 'relay':

@@ -395,6 +395,8 @@ export type Effect =
    * again.
    */
   | { readonly type: 'reset'; readonly peer: NodeId; readonly lung: LungName }
+  /** Ends the transfer of a request whose outcome the core will ignore. */
+  | { readonly type: 'cancel-request'; readonly lung: LungName; readonly exchange: number }
   /** Sets a timer, or cancels the timer if `afterMs` is null. */
   | { readonly type: 'timer'; readonly timer: TimerName; readonly afterMs: number | null }
   /** Reports an event for logs and metrics. */

@@ -329,6 +329,7 @@ class Pair {
       case 'acknowledge':
       case 'send-receipt':
       case 'poll':
+      case 'cancel-request':
       case 'reset':
       case 'relay':
       case 'view':

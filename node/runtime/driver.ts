@@ -416,6 +416,9 @@ export class Driver {
         this.#groupCommit.expediteFlush();
         this.#performOnLung('http', effect);
         return;
+      case 'cancel-request':
+        this.#performOnLung(effect.lung, { type: 'cancel-request', exchange: effect.exchange });
+        return;
       case 'reset':
         this.#performOnLung(effect.lung, { type: 'reset', peer: effect.peer });
         return;

@@ -103,7 +103,7 @@ const LOOPBACK_BY_WILDCARD = new Map([
   ['::', '::1'],
 ]);
 
-/** Performs the effects `poll`, `send-request` and `reset`. Any other effect fails an assertion. */
+/** Performs the effects `poll`, `send-request`, `cancel-request` and `reset`. Any other effect fails an assertion. */
 export class HttpLung implements Lung {
   readonly name = 'http';
   /** The routes in server/ report their events to this function. The lung forwards the events while it is running. */
@@ -121,6 +121,8 @@ export class HttpLung implements Lung {
   readonly #sendProbe: (endpoint: Endpoint, request: MemberRequest) => Promise<RequestOutcome>;
   /** The abort controller of the running poll of each peer. */
   readonly #runningPolls = new Map<NodeId, AbortController>();
+  /** The abort controller of each running exchange, by the exchange's number. */
+  readonly #runningExchanges = new Map<number, AbortController>();
   #isStopped = false;
   /** Receives the events of this lung. It is null before the lung has started and after it has stopped. */
   #runtimeSink: LungSink | null = null;
@@ -221,6 +223,9 @@ export class HttpLung implements Lung {
         return this.#startPoll(effect);
       case 'send-request':
         return this.#startExchange(effect);
+      case 'cancel-request':
+        this.#runningExchanges.get(effect.exchange)?.abort();
+        return;
       case 'reset':
         // The endpoint's HTTP agent holds all sockets to the peer, so destroying the agent closes them.
         this.#endpointRegistry.findEndpoint(effect.peer)?.agent.destroy();
@@ -248,10 +253,15 @@ export class HttpLung implements Lung {
   /**
    * Adds the address that a member has advertised in a request, unless the member is already reachable. A dial-out-only
    * member is dialled only by other such members, which must be at its own site if they can reach it.
+   *
+   * @param url The advertised address, or null if the request contains none.
+   * @param isMemberDialOutOnly If this is false, a reverse channel from an earlier run of the member is closed.
    */
-  addRequesterAddress(member: NodeId, url: string, isMemberDialOutOnly = false): void {
+  addRequesterAddress(member: NodeId, url: string | null, isMemberDialOutOnly = false): void {
+    if (!isMemberDialOutOnly) this.#endpointRegistry.closeReverseChannel(member);
+
     const mayDial = !isMemberDialOutOnly || this.#requestFetcher !== null;
-    if (mayDial) this.#endpointRegistry.addRequesterAddress(member, url);
+    if (mayDial && url !== null) this.#endpointRegistry.addRequesterAddress(member, url);
   }
 
   /** Returns the channel to a member that fetches its requests, or null if this node needs no such channel. */
@@ -470,9 +480,11 @@ export class HttpLung implements Lung {
       this.#emit({ type: 'request-failed', peer, exchange, reason, sizeFailure });
 
     endpoint.runningExchangeCount += 1;
+    this.#runningExchanges.set(exchange, request.abortController);
     this.#runningRequests.run(request, async () => {
       const outcome = await this.#client.send(endpoint, request);
       endpoint.runningExchangeCount -= 1;
+      this.#runningExchanges.delete(exchange);
       const failureReason = this.#recordOutcome(endpoint, outcome);
       if (outcome.kind === 'aborted') return;
       if (outcome.kind !== 'authenticated') {

@@ -1,10 +1,12 @@
 /** The HTTP lung makes progress with a slow name server and on a thin line (case Q07). */
 import type { LookupAddress } from 'node:dns';
+import { HandClock } from '../../../test/support/hand-clock.ts';
 import {
   eventsOf,
   eventually,
   nodeId,
   ROOT_A,
+  ROOT_B,
   World,
   type TestLung,
 } from '../../../test/support/http-lung-world.ts';
@@ -111,6 +113,75 @@ describe('on a thin line', () => {
     );
     expect(eventsOf(events, 'response-received')).toHaveLength(4);
   });
+});
+
+it('frees the places of cancelled transfers', async () => {
+  const server = await world.server();
+  server.onAsked = () => undefined;
+  const { lung, events } = await world.lung({ urls: [server.url] });
+  await eventually(() => eventsOf(events, 'peer-seen')[0]);
+
+  for (let exchange = 1; exchange <= 6; exchange += 1) {
+    lung.perform({ type: 'send-request', peer: PEER, exchange, bytes: Uint8Array.of(1), timeoutMs: 60_000 });
+    const request = await eventually(() => eventsOf(server.events, 'request-received')[exchange - 1]);
+    lung.perform({ type: 'cancel-request', exchange });
+    await eventually(() => request.isRequesterWaiting?.() === false);
+  }
+
+  expect(eventsOf(events, 'request-failed')).toEqual([]);
+});
+
+it('gives up on a silent upload although the member responds to polls, and waits longer for the next', async () => {
+  const clock = new HandClock();
+  const server = await world.server();
+  server.onAsked = () => undefined;
+  const { lung, events } = await world.lung({ urls: [server.url], clock });
+  await eventually(() => eventsOf(events, 'peer-seen')[0]);
+
+  const uploadFor12Seconds = async (exchange: number) => {
+    sendRequest({ lung }, exchange, 300_000);
+    const request = await eventually(() => eventsOf(server.events, 'request-received')[exchange - 1]);
+    for (let second = 0; second < 12; second += 1) {
+      const seenCount = eventsOf(events, 'peer-seen').length;
+      lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
+      await eventually(() => eventsOf(events, 'peer-seen')[seenCount]);
+      clock.pass(1_000);
+    }
+    return request;
+  };
+
+  await uploadFor12Seconds(1);
+  expect(await eventually(() => eventsOf(events, 'request-failed')[0])).toMatchObject({ reason: 'timeout' });
+
+  const repetition = await uploadFor12Seconds(2);
+  repetition.respond(Uint8Array.of(1));
+  expect(await eventually(() => eventsOf(events, 'response-received')[0])).toMatchObject({ exchange: 2 });
+});
+
+it('keeps its allowance for a slow member when a long poll ends early', async () => {
+  const clock = new HandClock();
+  const server = await world.server();
+  const slowProxyUrl = await world.proxy(server.url, (response) => {
+    clock.pass(delayMs);
+    return response;
+  });
+  let delayMs = 0;
+  const { lung, events } = await world.lung({ urls: [slowProxyUrl], clock });
+  await eventually(() => eventsOf(events, 'peer-seen')[0]);
+  server.root = ROOT_B;
+
+  // The first poll raises the allowance above the base time of 1 s, and the last poll needs that allowance.
+  const polls = [
+    { delayMs: 900, waitMs: 0 },
+    { delayMs: 1_500, waitMs: 2_000 },
+    { delayMs: 1_500, waitMs: 0 },
+  ];
+  for (const poll of polls) {
+    const eventCount = events.length;
+    delayMs = poll.delayMs;
+    lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: poll.waitMs });
+    expect(await eventually(() => events[eventCount])).toMatchObject({ type: 'peer-seen' });
+  }
 });
 
 async function connectOverThinLine(responseBytes: number, bytesPerSecond: number): Promise<TestLung> {

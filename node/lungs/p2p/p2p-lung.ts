@@ -238,6 +238,9 @@ export class P2pLung implements Lung {
       case 'send-request':
         this.#sendRequest(effect);
         return;
+      case 'cancel-request':
+        this.#runLater(() => this.#components?.exchanges.cancelRequest(effect.exchange));
+        return;
       case 'poll':
         // The event `silent` reports a failed poll.
         this.#emitLater({ type: 'silent', peer: effect.peer, reason: 'the p2p lung does not poll' });

@@ -5,7 +5,8 @@
  * requests.
  *
  * Each member has its own queues, and at most one request in flight. A queue pauses after a failure, so a failing
- * member costs only an occasional request.
+ * member costs only an occasional request. A request is obsolete when all its writes have succeeded or timed out. A
+ * lost request can look like a slow transfer for a long time, so an old, obsolete request gives way to later writes.
  *
  * A member acknowledges a request only if it accepts all the records in it. After a refusal, the writes of that request
  * are therefore sent one at a time. A write that is refused again moves to a second queue, where it cannot block other
@@ -28,17 +29,16 @@ export interface AckRequestLimits {
 export type AckRequestFailure =
   /** No valid response arrived. */
   | 'unanswered'
-  /** This node cancelled the request in order to use the other transport. The request is repeated without a pause. */
+  /** This node cancelled the request, because it was obsolete or its transport is failing. No pause follows. */
   | 'abandoned'
   /** The member refused this many of the records. */
   | { readonly refused: number };
 
 interface QueuedRecord {
   readonly record: SignedRecord;
-  /**
-   * If this is the last record of its write, the number that identifies the write. It is null for the earlier records.
-   */
-  readonly completesWrite: number | null;
+  readonly writeNumber: number;
+  /** Whether this is the last record of its write. */
+  readonly completesWrite: boolean;
   /** Whether the record was in a request that was partly refused, so that its write must now be sent alone. */
   mustBeSentAlone: boolean;
 }
@@ -55,6 +55,7 @@ interface RetryQueue {
 interface InFlightRequest {
   readonly entries: readonly QueuedRecord[];
   readonly sourceQueue: RetryQueue;
+  readonly startedAt: number;
 }
 
 /** The queues for one member. */
@@ -91,10 +92,10 @@ export class AckRequestQueues {
     if (queuedCount + records.length > this.#options.maxQueuedRecords) return;
 
     records.forEach((record, index) => {
-      const isLastRecord = index === records.length - 1;
       queues.mainQueue.entries.push({
         record,
-        completesWrite: isLastRecord ? writeNumber : null,
+        writeNumber,
+        completesWrite: index === records.length - 1,
         mustBeSentAlone: false,
       });
       queues.bytesSinceCleanup += record.bytes.length;
@@ -123,22 +124,35 @@ export class AckRequestQueues {
       if (recordCount === 0) continue;
 
       const requestEntries = entries.splice(0, recordCount);
-      queues.inFlight = { entries: requestEntries, sourceQueue };
+      queues.inFlight = { entries: requestEntries, sourceQueue, startedAt: now };
       return requestEntries.map(({ record }) => record);
     }
     return null;
+  }
+
+  /** Returns whether a pending write is queued behind an old request for which no write waits any more. */
+  isBlockedByObsoleteRequest(member: NodeId, now: number): boolean {
+    const queues = this.#queuesByMember.get(member);
+    if (queues === undefined || queues.inFlight === null) return false;
+
+    const { inFlight, mainQueue, refusedQueue } = queues;
+    if (now - inFlight.startedAt < this.#options.maxObsoleteRequestAgeMs) return false;
+
+    const isPending = ({ writeNumber }: QueuedRecord): boolean => this.#isWritePending(writeNumber);
+    if (inFlight.entries.some(isPending)) return false;
+    return mainQueue.entries.some(isPending) || refusedQueue.entries.some(isPending);
   }
 
   /** Returns the records of the request in flight, or null if no write needs their acknowledgement any more. */
   findRecordsNeedingAck(member: NodeId): readonly SignedRecord[] | null {
     const entries = this.#queuesByMember.get(member)?.inFlight?.entries ?? [];
     const completesPendingWrite = entries.some(
-      ({ completesWrite }) => completesWrite !== null && this.#isWritePending(completesWrite),
+      ({ completesWrite, writeNumber }) => completesWrite && this.#isWritePending(writeNumber),
     );
 
     // If the request ends in the middle of a write, a later request completes that write. The later acknowledgement
     // does not cover these records, so this acknowledgement is needed too.
-    const endsWithinWrite = entries.at(-1)?.completesWrite === null;
+    const endsWithinWrite = entries.at(-1)?.completesWrite === false;
 
     if (!completesPendingWrite && !endsWithinWrite) return null;
     return entries.map(({ record }) => record);
@@ -157,8 +171,8 @@ export class AckRequestQueues {
     queues.inFlight = null;
     sourceQueue.nextPauseMs = this.#options.minRetryDelayMs;
 
-    const writeNumbers = entries.map(({ completesWrite }) => completesWrite);
-    return writeNumbers.filter((writeNumber) => writeNumber !== null);
+    const lastEntries = entries.filter(({ completesWrite }) => completesWrite);
+    return lastEntries.map(({ writeNumber }) => writeNumber);
   }
 
   /** Records that the request in flight was not acknowledged. The writes that are still pending will be sent again. */
@@ -230,12 +244,10 @@ export class AckRequestQueues {
    */
   #dropObsoleteWrites(entries: QueuedRecord[], limits: AckRequestLimits): void {
     while (entries[0] !== undefined) {
-      const recordCount = countRecordsOfFirstWrite(entries);
-      const writeNumber = entries[recordCount - 1]?.completesWrite ?? null;
-      const hasFinished = writeNumber !== null && !this.#isWritePending(writeNumber);
-      if (!hasFinished && limits.canPush(entries[0].record)) return;
+      const { writeNumber, record } = entries[0];
+      if (this.#isWritePending(writeNumber) && limits.canPush(record)) return;
 
-      entries.splice(0, recordCount);
+      entries.splice(0, countRecordsOfFirstWrite(entries));
     }
   }
 
@@ -248,14 +260,7 @@ export class AckRequestQueues {
   /** Removes the records of the writes that have succeeded or timed out. */
   #removeFinishedWrites(queues: MemberQueues): void {
     for (const queue of [queues.mainQueue, queues.refusedQueue]) {
-      // The loop runs backwards, because only the last record of a write holds the write's number.
-      const pendingEntries: QueuedRecord[] = [];
-      let isCurrentWritePending = false;
-      for (const entry of queue.entries.toReversed()) {
-        if (entry.completesWrite !== null) isCurrentWritePending = this.#isWritePending(entry.completesWrite);
-        if (isCurrentWritePending) pendingEntries.push(entry);
-      }
-      queue.entries = pendingEntries.toReversed();
+      queue.entries = queue.entries.filter(({ writeNumber }) => this.#isWritePending(writeNumber));
     }
     queues.bytesSinceCleanup = 0;
   }
@@ -285,7 +290,7 @@ function hasValue({ record }: QueuedRecord): boolean {
 }
 
 function countRecordsOfFirstWrite(entries: readonly QueuedRecord[]): number {
-  const lastIndex = entries.findIndex(({ completesWrite }) => completesWrite !== null);
+  const lastIndex = entries.findIndex(({ completesWrite }) => completesWrite);
 
   // The last record may be missing, because a clean-up can remove it while the write's earlier records are in flight.
   if (lastIndex === -1) return entries.length;

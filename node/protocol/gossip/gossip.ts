@@ -84,6 +84,8 @@ export interface GossipDependencies {
     /** Returns the limits on the records in one request to the peer. */
     getLimits(id: NodeId, lung: LungName): AckRequestLimits;
   };
+  /** Cancels the request for an acknowledgement that is in flight to the peer. */
+  readonly cancelAckRequest: (id: NodeId) => void;
   readonly signAcknowledgement: AcknowledgementSigner;
   /** Returns whether some member may lack this record, according to the state that the member last reported. */
   readonly mayBeMissingElsewhere: (record: SignedRecord) => boolean;
@@ -678,7 +680,13 @@ export class Gossip {
     const lung = prefersHttp ? 'http' : reachability.chooseLung(id);
     if (lung === null) return null;
 
-    const records = this.#acks.directRequests.startNextRequest(id, step.now, exchanges.getLimits(id, lung));
+    const { directRequests } = this.#acks;
+    if (directRequests.isBlockedByObsoleteRequest(id, step.now)) {
+      this.#dependencies.cancelAckRequest(id);
+      directRequests.handleFailure(id, step.now, 'abandoned');
+    }
+
+    const records = directRequests.startNextRequest(id, step.now, exchanges.getLimits(id, lung));
     if (records !== null) this.#sendDirectly(id, lung, records, 'ack');
     return records;
   }

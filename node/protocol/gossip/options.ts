@@ -245,6 +245,11 @@ export interface AckRequestOptions {
   readonly minRetryDelayMs: number;
   /** The limit of that doubling. The default is 2000 ms. */
   readonly maxRetryDelayMs: number;
+  /**
+   * A request for which no write waits any more is cancelled at this age, if it delays a later write. The default is
+   * 4000 ms, which is just below the default time limit of a write. A lower value wastes more transfers on a slow line.
+   */
+  readonly maxObsoleteRequestAgeMs: number;
 }
 
 export const ACK_REQUEST_DEFAULTS: AckRequestOptions = {
@@ -253,6 +258,7 @@ export const ACK_REQUEST_DEFAULTS: AckRequestOptions = {
   cleanupAfterBytes: 4_194_304,
   minRetryDelayMs: 100,
   maxRetryDelayMs: 2_000,
+  maxObsoleteRequestAgeMs: 4_000,
 };
 
 // ── acks.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -127,11 +127,12 @@ export class Exchanges {
     }
   }
 
-  /** Stops waiting for the peer's acknowledgement over this lung. Returns whether such a request was pending. */
+  /** Cancels the request for the peer's acknowledgement over this lung. Returns whether such a request was pending. */
   abandonAck(peer: NodeId, lung: LungName): boolean {
     for (const [exchangeId, exchange] of this.#pendingById) {
       if (exchange.kind === 'ack' && exchange.peer === peer && exchange.lung === lung) {
         this.#pendingById.delete(exchangeId);
+        this.#dependencies.step.addEffect({ type: 'cancel-request', lung, exchange: exchangeId });
         return true;
       }
     }

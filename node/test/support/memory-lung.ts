@@ -86,6 +86,7 @@ export class MemoryLung implements Lung {
         return;
       // Links cost nothing here, so all stay.
       case 'view':
+      case 'cancel-request':
         return;
       case 'reset':
         this.#network.send(this.id, effect.peer, (other) => other.#drop(this.id, 'reset by peer'));

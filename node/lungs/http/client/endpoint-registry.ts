@@ -192,6 +192,12 @@ export class EndpointRegistry {
     return reverseChannel;
   }
 
+  /** Removes the member's reverse channel, if the member has one. */
+  closeReverseChannel(member: NodeId): void {
+    const endpoint = this.#endpointsByUrl.get(formatReverseUrl(member));
+    if (endpoint !== undefined) this.#removeEndpoint(endpoint, 'the member no longer fetches its requests');
+  }
+
   /**
    * Adds an address and starts to probe it. The address is ignored if it is invalid, is already known, has recently led
    * to this node itself, or does not fit into the registry.
@@ -494,6 +500,7 @@ export class EndpointRegistry {
   #removeEndpoint(endpoint: Endpoint, reason: string): void {
     clearProbeTimer(endpoint);
     endpoint.agent.destroy();
+    endpoint.reverseChannel?.failAllRequests();
     this.#endpointsByUrl.delete(endpoint.url);
     this.#unreachableLog.recordSuccess(endpoint.url);
     this.#deactivateEndpoint(endpoint, reason);

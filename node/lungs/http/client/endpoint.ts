@@ -13,9 +13,9 @@ import type { LongPollPolicy } from './long-poll-policy.ts';
 import { getHost, isLoopbackHost, type SocketPool } from '../../../system/network/socket-pool.ts';
 
 /**
- * The state of one base URL. The class `MemberClient` updates `session`, `backoffMs` and `isStalled`. The function
- * `readBeacon` updates `recordCount`. `HttpLung` counts the exchanges. The class `EndpointRegistry` maintains the other
- * fields.
+ * The state of one base URL. The class `MemberClient` updates `session`, `backoffMs`, `isStalled` and `isUploadSlow`.
+ * The function `readBeacon` updates `recordCount`. `HttpLung` counts the exchanges. The class `EndpointRegistry`
+ * maintains the other fields.
  */
 export interface Endpoint extends SocketPool {
   /** The base URL, without a trailing slash. For a reverse channel, it is only a name. */
@@ -47,6 +47,8 @@ export interface Endpoint extends SocketPool {
   backoffMs: number;
   /** Whether the last request timed out although the remote machine had accepted the connection. */
   isStalled: boolean;
+  /** Whether the last large request was slow or timed out, which suggests a thin line. */
+  isUploadSlow: boolean;
   /** The delay before the next probe, without jitter. */
   nextProbeDelayMs: number;
   isProbeRunning: boolean;
@@ -86,6 +88,7 @@ export function createEndpoint(initialFields: InitialEndpointFields): Endpoint {
     runningExchangeCount: 0,
     backoffMs: 0,
     isStalled: false,
+    isUploadSlow: false,
     isProbeRunning: false,
     cancelScheduledProbe: null,
     isRefusalLogged: false,

@@ -39,7 +39,11 @@ import { createHandshakeCredentials, type HandshakeCredentials } from '../noise/
 import { computeMaxEncryptedBytes, type Message } from '../noise/message.ts';
 import { ClientHandshake } from '../noise/client-session.ts';
 import { hasWaitingSocket, type Endpoint } from './endpoint.ts';
-import type { CarriedResponse, ReverseChannel } from '../reverse/reverse-channel.ts';
+import {
+  CARRIED_REQUEST_TIMEOUT_MS,
+  type CarriedResponse,
+  type ReverseChannel,
+} from '../reverse/reverse-channel.ts';
 import { RequestWatch } from './request-watch.ts';
 import { SocketByteCounter } from '../socket-byte-counter.ts';
 
@@ -170,6 +174,14 @@ const HTTP_UNAUTHORIZED = 401;
 /** A forward proxy responds with this status if its rules do not allow the member's URL. */
 const HTTP_FORBIDDEN = 403;
 
+/** A long poll that has waited for its whole time ends with one of these statuses. */
+const UNCHANGED_STATUSES = new Set([204, 304]);
+
+/** The duration of a smaller request says little about the rate of the line. */
+const MIN_MEASURED_UPLOAD_BYTES = 32 * 1024;
+/** At this rate, a message of 1 MiB arrives within the 10 s for which a transfer may be silent. */
+const FAST_UPLOAD_BYTES_PER_MS = 105;
+
 const MAX_HANDSHAKE_RESPONSE_BYTES = 1024;
 /** The room for the session fields that precede the encrypted message in a request. */
 const MAX_SESSION_PREFIX_BYTES = 1024;
@@ -213,15 +225,14 @@ export class MemberClient {
     if (outcome.kind === 'aborted') return outcome;
     const isStalled = signal.reason instanceof RequestTimeout && signal.reason.isStalled;
 
-    // If the member's machine is reachable, the next request may wait twice as long as this one did, up to a limit.
+    const elapsedMs = clock.getMonotonicMs() - startedAtMs;
     const isMachineReachable = isStalled || outcome.kind === 'authenticated';
-    if (isMachineReachable) {
-      const elapsedMs = clock.getMonotonicMs() - startedAtMs;
-      const responseDelayMs = Math.max(0, elapsedMs - request.longPollMs);
-      endpoint.backoffMs = computeBackoffMs(responseDelayMs);
-    } else {
-      endpoint.backoffMs = 0;
-    }
+    endpoint.backoffMs = isMachineReachable ? computeNextBackoffMs(endpoint, request, outcome, elapsedMs) : 0;
+
+    const hasTimedOut = signal.reason instanceof RequestTimeout && signal.reason.step === 'response';
+    if (request.body.length >= MIN_MEASURED_UPLOAD_BYTES && (hasTimedOut || outcome.kind === 'authenticated'))
+      endpoint.isUploadSlow = hasTimedOut || request.body.length < FAST_UPLOAD_BYTES_PER_MS * elapsedMs;
+
     endpoint.isStalled = isStalled;
     return outcome;
   }
@@ -365,7 +376,7 @@ export class MemberClient {
     try {
       if (reverseChannel === null) return await this.#postOverSocket(endpoint, request, body, watch);
       watch.awaitResponse();
-      return await this.#postOverChannel(reverseChannel, request, body);
+      return await this.#postOverChannel(reverseChannel, request, body, watch);
     } finally {
       watch.stop();
     }
@@ -374,12 +385,18 @@ export class MemberClient {
   #startWatch(endpoint: Endpoint, request: MemberRequest, requestBytes: number): RequestWatch {
     const { clock, getHealthMultiplier } = this.#dependencies;
     const { timeoutMs, longPollMs, abortController, onProgress = () => undefined } = request;
+    const isCarried = endpoint.reverseChannel !== null;
+
+    // The kernel and proxies hide the progress of an upload, so a slow request looks like a lost one. The member's
+    // other responses prolong a request only if the line is known to be slow, or if a loss would be reported. On a thin
+    // line, the first large request may therefore time out, and its repetition gets the time that it needs.
+    const isSilenceExpected = endpoint.isUploadSlow || isCarried;
 
     const watch: RequestWatch = new RequestWatch(
       {
         clock,
         getHealthMultiplier,
-        getPeerSeenAtMs: () => endpoint.lastResponseAtMs ?? -Infinity,
+        getPeerSeenAtMs: () => (isSilenceExpected ? endpoint.lastResponseAtMs : null) ?? -Infinity,
         onProgress,
         // The sockets must be inspected before the abort closes them.
         onExpired: () => abortController.abort(new RequestTimeout(watch.step, hasWaitingSocket(endpoint))),
@@ -387,7 +404,7 @@ export class MemberClient {
       {
         isProxied: endpoint.proxyOrigin !== null,
         // `backoffMs` extends the time for a member that was slow to respond to the previous request.
-        stepMs: Math.max(timeoutMs, endpoint.backoffMs),
+        stepMs: Math.max(timeoutMs, endpoint.backoffMs, isCarried ? CARRIED_REQUEST_TIMEOUT_MS : 0),
         longPollMs,
         requestBytes,
         maxResponseBytes: computeMaxEncryptedBytes(request.maxResponseBytes),
@@ -400,11 +417,14 @@ export class MemberClient {
     channel: ReverseChannel,
     request: MemberRequest,
     body: Uint8Array,
+    watch: RequestWatch,
   ): Promise<OuterResponse | AttemptOutcome> {
     const { clock } = this.#dependencies;
     const startedAtMs = clock.getMonotonicMs();
 
-    const response = await channel.send(body, request.abortController.signal);
+    const response = await channel.send(body, request.abortController.signal, () =>
+      watch.handleServingReport(),
+    );
     if (response === null) return { kind: 'aborted' };
     if (response.body.length > computeMaxEncryptedBytes(request.maxResponseBytes))
       return createFailure('response', 'the response is too large');
@@ -508,6 +528,22 @@ export class MemberClient {
       rttMs,
     };
   }
+}
+
+/** Computes the minimum timeout of the next request, which is twice the delay of this response, up to a limit. */
+function computeNextBackoffMs(
+  endpoint: Endpoint,
+  request: MemberRequest,
+  outcome: RequestOutcome,
+  elapsedMs: number,
+): number {
+  const minBackoffMs = computeBackoffMs(Math.max(0, elapsedMs - request.longPollMs));
+  const mayHaveEndedEarly = outcome.kind === 'authenticated' && !UNCHANGED_STATUSES.has(outcome.status);
+  if (!mayHaveEndedEarly) return minBackoffMs;
+
+  // The member has held a long poll for an unknown time, so the duration gives only bounds for the delay.
+  const maxBackoffMs = computeBackoffMs(elapsedMs);
+  return Math.min(Math.max(endpoint.backoffMs, minBackoffMs), maxBackoffMs);
 }
 
 function createFailure(step: ConnectionStep, reason: string): RequestOutcome {

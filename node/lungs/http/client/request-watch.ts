@@ -70,6 +70,15 @@ export class RequestWatch {
     this.#beginStep('response', stepMs + longPollMs, requestBytes);
   }
 
+  /**
+   * Notes that the member is still serving the request, which it reports in a reverse channel. The size of the response
+   * is unknown until it has arrived, so the first report grants the time for the largest response.
+   */
+  handleServingReport(): void {
+    this.#deadline.addReceivedBytes(this.#options.maxResponseBytes - this.#receivedByteCount);
+    this.#receivedByteCount = this.#options.maxResponseBytes;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#deadline.cancel();

@@ -11,8 +11,10 @@ import type { MemberClient, MemberRequest, RequestOutcome } from '../client/memb
 import { createGetRequest, wasRefusedAsTooLarge } from '../client/member-queries.ts';
 import { sleep } from '../client/poll.ts';
 import type { RunningRequests } from '../client/running-requests.ts';
-import { PICKUP_PATH, REPLY_PATH, SYNC_PATH } from '../member-protocol.ts';
+import { REPLY_PATH, SYNC_PATH } from '../member-protocol.ts';
+import { formatPickupTarget, PICKUP_SLOTS, type PickupSlot } from './pickup.ts';
 import {
+  BAD_GATEWAY,
   PICKUP_WAIT_MS,
   REPLY_HEADER_BYTES,
   REQUEST_NUMBER_BYTES,
@@ -32,23 +34,21 @@ export interface RequestFetcherDependencies {
 /** The fetching of one member's requests. */
 interface Fetching {
   readonly member: NodeId;
-  /** The number of the member's requests that are being served. */
-  runningCount: number;
+  /** The numbers of the member's requests that are being served. */
+  readonly servedRequests: Set<number>;
 }
 
-/** With two pickups, a request need not wait while the previous request is on its way. */
-const PICKUPS_PER_MEMBER = 2;
 /** Further requests of a member are dropped. An honest member has a poll and at most four exchanges in flight. */
 const MAX_RUNNING_REQUESTS_PER_MEMBER = 8;
 
-/** The pause after a pickup that got no response. It is short, because the member cannot reach this node meanwhile. */
+/**
+ * The pause after a pickup that got no response, and the minimum interval of pickups that bring no request. It is
+ * short, because the member cannot reach this node meanwhile.
+ */
 const RETRY_DELAY_MS = 500;
 /** The pause after a refused pickup. A member of version 2.0 refuses, and so does another dial-out-only member. */
 const REFUSAL_DELAY_MS = 30_000;
 const HTTP_BAD_REQUEST = 400;
-
-/** This response tells the member that its request or the response could not be delivered, as a proxy would. */
-const BAD_GATEWAY: CarriedResponse = { status: 502, body: new Uint8Array(0) };
 
 export class RequestFetcher {
   readonly #dependencies: RequestFetcherDependencies;
@@ -66,9 +66,9 @@ export class RequestFetcher {
   startFetching(member: NodeId): void {
     if (this.#fetchingsByMember.has(member)) return;
 
-    const fetching: Fetching = { member, runningCount: 0 };
+    const fetching: Fetching = { member, servedRequests: new Set() };
     this.#fetchingsByMember.set(member, fetching);
-    for (let i = 0; i < PICKUPS_PER_MEMBER; i += 1) this.#startPickup(fetching);
+    for (const slot of PICKUP_SLOTS) this.#startPickup(fetching, slot);
   }
 
   /** Starts no further requests. The caller must abort the running requests. */
@@ -78,11 +78,11 @@ export class RequestFetcher {
   }
 
   /** Sends one pickup, which starts the next pickup when it has ended. */
-  #startPickup(fetching: Fetching): void {
-    const { member } = fetching;
+  #startPickup(fetching: Fetching, slot: PickupSlot): void {
+    const { member, servedRequests } = fetching;
     const { clock, runningRequests } = this.#dependencies;
     const pickup: MemberRequest = {
-      ...this.#createRequest(member, PICKUP_PATH),
+      ...this.#createRequest(member, formatPickupTarget({ slot, servedRequests: [...servedRequests] })),
       longPollMs: PICKUP_WAIT_MS,
       maxResponseBytes: MAX_EXCHANGE_BYTES,
     };
@@ -92,33 +92,40 @@ export class RequestFetcher {
     signal.addEventListener('abort', () => pickup.abortController.abort());
 
     runningRequests.run(task, async () => {
+      const startedAtMs = clock.getMonotonicMs();
       const outcome = await this.#send(member, pickup);
-      if (outcome.kind === 'authenticated' && outcome.status === 200)
-        this.#startServing(fetching, outcome.body);
-      else if (!signal.aborted) await sleep(clock, getRetryDelayMs(outcome), signal);
+      const hasBody = outcome.kind === 'authenticated' && outcome.status === 200;
+      const isServing = hasBody && this.#tryStartServing(fetching, outcome.body);
 
-      if (!this.#isStopped && this.#fetchingsByMember.get(member) === fetching) this.#startPickup(fetching);
+      const pauseMs = isServing ? 0 : computePauseMs(outcome, clock.getMonotonicMs() - startedAtMs);
+      if (pauseMs > 0 && !signal.aborted) await sleep(clock, pauseMs, signal);
+
+      if (!this.#isStopped && this.#fetchingsByMember.get(member) === fetching)
+        this.#startPickup(fetching, slot);
     });
   }
 
-  /** Serves a request that a pickup has brought. An empty pickup brings none. */
-  #startServing(fetching: Fetching, numberedRequest: Uint8Array): void {
-    const { member, runningCount } = fetching;
+  /** Starts to serve the request that a pickup has brought. Returns false if the request is malformed or dropped. */
+  #tryStartServing({ member, servedRequests }: Fetching, numberedRequest: Uint8Array): boolean {
     const hasRequest = numberedRequest.length > REQUEST_NUMBER_BYTES;
-    if (!hasRequest || runningCount >= MAX_RUNNING_REQUESTS_PER_MEMBER || this.#isStopped) return;
+    if (!hasRequest || servedRequests.size >= MAX_RUNNING_REQUESTS_PER_MEMBER || this.#isStopped)
+      return false;
 
-    const requestNumber = numberedRequest.subarray(0, REQUEST_NUMBER_BYTES);
+    const requestNumber = Buffer.from(numberedRequest.subarray(0, REQUEST_NUMBER_BYTES)).readUInt32BE();
+    if (servedRequests.has(requestNumber)) return false;
+
     const reply = this.#createRequest(member, REPLY_PATH);
     const sendReply = (response: CarriedResponse): Promise<RequestOutcome> =>
       this.#send(member, { ...reply, method: 'POST', body: encodeReply(requestNumber, response) });
 
-    fetching.runningCount += 1;
+    servedRequests.add(requestNumber);
     this.#dependencies.runningRequests.run(reply, async () => {
       const body = numberedRequest.subarray(REQUEST_NUMBER_BYTES);
       const outcome = await sendReply(await this.#sendToOwnServer(body, reply.abortController.signal));
       if (wasRefusedAsTooLarge(outcome)) await sendReply(BAD_GATEWAY);
-      fetching.runningCount -= 1;
+      servedRequests.delete(requestNumber);
     });
+    return true;
   }
 
   async #sendToOwnServer(body: Uint8Array, signal: AbortSignal): Promise<CarriedResponse> {
@@ -159,15 +166,19 @@ export class RequestFetcher {
   }
 }
 
-function getRetryDelayMs(outcome: RequestOutcome): number {
+/** Computes the pause after a pickup that has brought no request to serve. */
+function computePauseMs(outcome: RequestOutcome, elapsedMs: number): number {
   const status =
     outcome.kind === 'authenticated' || outcome.kind === 'unauthenticated' ? outcome.status : null;
-  return status === HTTP_BAD_REQUEST ? REFUSAL_DELAY_MS : RETRY_DELAY_MS;
+  if (status === HTTP_BAD_REQUEST) return REFUSAL_DELAY_MS;
+
+  // An honest member has held the pickup for longer than this delay, so its next pickup follows at once.
+  return outcome.kind === 'authenticated' ? RETRY_DELAY_MS - elapsedMs : RETRY_DELAY_MS;
 }
 
-function encodeReply(requestNumber: Uint8Array, { status, body }: CarriedResponse): Uint8Array {
+function encodeReply(requestNumber: number, { status, body }: CarriedResponse): Uint8Array {
   const header = Buffer.alloc(REPLY_HEADER_BYTES);
-  header.set(requestNumber);
+  header.writeUInt32BE(requestNumber);
   header.writeUInt16BE(status, REQUEST_NUMBER_BYTES);
   return Buffer.concat([header, body]);
 }

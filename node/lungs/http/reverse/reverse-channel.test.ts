@@ -1,6 +1,15 @@
+import { setImmediate } from 'node:timers/promises';
+import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { eventsOf, eventually, nodeId, World } from '../../../../test/support/http-lung-world.ts';
 import { SYNC_PATH } from '../member-protocol.ts';
-import { REPLY_HEADER_BYTES, REQUEST_NUMBER_BYTES, type ReverseChannel } from './reverse-channel.ts';
+import type { Pickup } from './pickup.ts';
+import {
+  BAD_GATEWAY,
+  CARRIED_REQUEST_TIMEOUT_MS,
+  REPLY_HEADER_BYTES,
+  REQUEST_NUMBER_BYTES,
+  ReverseChannel,
+} from './reverse-channel.ts';
 
 const MEMBER = nodeId(2);
 const LIAR = nodeId(3);
@@ -45,9 +54,76 @@ it('does not assign a channel to another member to which its owner relays the pr
   expect(eventsOf(events, 'link')).toEqual([]);
 });
 
+it('waits for a member whose pickups and replies take 2.5 s each', async () => {
+  const clock = new HandClock();
+  const server = await world.server({ self: MEMBER });
+  const { lung, events } = await world.lung({ addressForgetMs: 0, clock });
+  const channel = lung.openReverseChannel(MEMBER) as ReverseChannel;
+
+  clock.pass(5_000);
+  await setImmediate();
+  expect(lung.isDialOutOnly(MEMBER)).toBe(true);
+  await relayRequest(channel, server.url);
+  await relayRequest(channel, server.url);
+
+  expect(await eventually(() => eventsOf(events, 'link')[0])).toMatchObject({ peer: MEMBER, state: 'up' });
+});
+
+it('waits for a slow reply while pickups list its request, but not for ever', async () => {
+  const clock = new HandClock();
+  const { lung } = await world.lung({ addressForgetMs: 0, clock });
+  const channel = lung.openReverseChannel(MEMBER) as ReverseChannel;
+  const numberedRequest = await pickUp(channel, { slot: 0, servedRequests: [] });
+  const requestNumber = Buffer.from(numberedRequest ?? []).readUInt32BE();
+  const keepServing = async (durationMs: number): Promise<void> => {
+    for (let ms = 0; ms < durationMs; ms += 100) {
+      void pickUp(channel, { slot: 0, servedRequests: [requestNumber] });
+      clock.pass(100);
+      await setImmediate();
+    }
+  };
+
+  // The largest response to a handshake has about 1 KiB, which adds 250 ms to the base time.
+  await keepServing(CARRIED_REQUEST_TIMEOUT_MS + 200);
+  expect(lung.isDialOutOnly(MEMBER)).toBe(true);
+
+  await keepServing(30_000);
+  expect(lung.isDialOutOnly(MEMBER)).toBe(false);
+});
+
+it('fails a request as soon as the next pickup of its slot does not list it', async () => {
+  const channel = new ReverseChannel(new HandClock());
+  const response = channel.send(Uint8Array.of(1), new AbortController().signal, () => undefined);
+  const numberedRequest = await pickUp(channel, { slot: 0, servedRequests: [] });
+  const requestNumber = Buffer.from(numberedRequest ?? []).readUInt32BE();
+  const findResponse = () => Promise.race([response, setImmediate('pending')]);
+
+  void pickUp(channel, { slot: 1, servedRequests: [] });
+  void pickUp(channel, { slot: 0, servedRequests: [requestNumber] });
+  expect(await findResponse()).toBe('pending');
+
+  void pickUp(channel, { slot: 0, servedRequests: [] });
+  expect(await findResponse()).toBe(BAD_GATEWAY);
+});
+
+it('closes the channel of a member whose request no longer declares that it only dials out', async () => {
+  const { lung } = await world.lung(SINGLE_PROBE_OPTIONS);
+  lung.openReverseChannel(MEMBER);
+
+  lung.addRequesterAddress(MEMBER, null, true);
+  expect(lung.isDialOutOnly(MEMBER)).toBe(true);
+
+  lung.addRequesterAddress(MEMBER, null, false);
+  expect(lung.isDialOutOnly(MEMBER)).toBe(false);
+});
+
+function pickUp(channel: ReverseChannel, pickup: Pickup): Promise<Uint8Array | null> {
+  return new Promise((resolve) => channel.handlePickup(pickup, resolve));
+}
+
 /** Picks up the channel's next request, if there is one, and replies with the response of the server at the URL. */
 async function relayRequest(channel: ReverseChannel, url: string): Promise<void> {
-  const numberedRequest = await new Promise<Uint8Array | null>((resolve) => channel.handlePickup(resolve));
+  const numberedRequest = await pickUp(channel, { slot: 0, servedRequests: [] });
   if (numberedRequest === null) return;
 
   const response = await fetch(url + SYNC_PATH, {

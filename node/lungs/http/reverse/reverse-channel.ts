@@ -9,10 +9,15 @@
  *   response to a pickup   u32 request number + the body of the request, or nothing if no request was waiting
  *   body of a reply        u32 request number + u16 HTTP status + the body of the response
  *
+ * Each pickup lists the requests that the member is serving. The member sends a pickup only after the previous pickup
+ * of the same slot has ended. If the list lacks a request that went out in that slot and has no reply, then the request
+ * or its reply was lost, or the member has restarted. Such a request fails at once, without waiting for a timeout.
+ *
  * The carried bodies are those of `POST /api/lattice/sync`, so they have their own encryption and authentication.
  */
 import { randomInt } from 'node:crypto';
 import type { Clock } from '../../../ports.ts';
+import type { Pickup, PickupSlot } from './pickup.ts';
 
 export const REQUEST_NUMBER_BYTES = 4;
 export const REPLY_HEADER_BYTES = REQUEST_NUMBER_BYTES + 2;
@@ -23,9 +28,13 @@ export const REPLY_HEADER_BYTES = REQUEST_NUMBER_BYTES + 2;
  */
 export const PICKUP_WAIT_MS = 2_000;
 
+/**
+ * The minimum base time of a request in a channel. A request waits for a pickup and then for a reply, and a proxy may
+ * delay both by seconds. The long time costs little, because the pickups reveal lost requests.
+ */
+export const CARRIED_REQUEST_TIMEOUT_MS = 10_000;
+
 const REQUEST_NUMBER_LIMIT = 2 ** (8 * REQUEST_NUMBER_BYTES);
-/** A member sends two pickups at a time. The limit leaves room for pickups on dead connections. */
-const MAX_WAITING_PICKUPS = 8;
 
 /** The response of the member's HTTP server. */
 export interface CarriedResponse {
@@ -33,15 +42,26 @@ export interface CarriedResponse {
   readonly body: Uint8Array;
 }
 
+/** This response reports that a request or its response could not be delivered, as a proxy would. */
+export const BAD_GATEWAY: CarriedResponse = { status: 502, body: new Uint8Array(0) };
+
+interface PendingRequest {
+  readonly numberedRequest: Uint8Array;
+  /** The slot of the pickup that took the request, or null while the request is waiting for a pickup. */
+  slot: PickupSlot | null;
+  readonly onServing: () => void;
+  readonly resolve: (response: CarriedResponse) => void;
+}
+
 type PickupCallback = (numberedRequest: Uint8Array | null) => void;
 
 /** Matches this node's requests to one member with that member's pickups and replies. */
 export class ReverseChannel {
   readonly #clock: Clock;
-  /** The requests that the member has not picked up yet, by number, starting with the oldest. */
-  readonly #queuedRequests = new Map<number, Uint8Array>();
-  readonly #responseCallbacks = new Map<number, (response: CarriedResponse | null) => void>();
-  readonly #waitingPickups = new Set<PickupCallback>();
+  /** The requests that have no response yet, by number, starting with the oldest. */
+  readonly #pendingRequests = new Map<number, PendingRequest>();
+  /** The pickups that are waiting for a request, starting with the oldest. */
+  readonly #waitingPickups = new Map<PickupSlot, PickupCallback>();
   /** The numbering starts at random, so that a reply that was meant for an earlier process matches no request. */
   #lastRequestNumber = randomInt(REQUEST_NUMBER_LIMIT);
 
@@ -49,8 +69,12 @@ export class ReverseChannel {
     this.#clock = clock;
   }
 
-  /** Sends a request, and returns the member's response. Returns null if the signal aborts first. */
-  async send(body: Uint8Array, signal: AbortSignal): Promise<CarriedResponse | null> {
+  /**
+   * Sends a request, and returns the member's response. Returns null if the signal aborts first.
+   *
+   * @param onServing Is called for each pickup that lists the request.
+   */
+  async send(body: Uint8Array, signal: AbortSignal, onServing: () => void): Promise<CarriedResponse | null> {
     if (signal.aborted) return null;
     this.#lastRequestNumber = (this.#lastRequestNumber + 1) % REQUEST_NUMBER_LIMIT;
     const requestNumber = this.#lastRequestNumber;
@@ -58,19 +82,16 @@ export class ReverseChannel {
     const { promise: response, resolve } = Promise.withResolvers<CarriedResponse | null>();
     const onAbort = (): void => resolve(null);
     signal.addEventListener('abort', onAbort);
-    this.#responseCallbacks.set(requestNumber, resolve);
 
     const header = Buffer.alloc(REQUEST_NUMBER_BYTES);
     header.writeUInt32BE(requestNumber);
-    this.#queuedRequests.set(requestNumber, Buffer.concat([header, body]));
-    // The newest pickup is the least likely to be on a dead connection.
-    const newestPickup = [...this.#waitingPickups].at(-1);
-    newestPickup?.(this.#takeOldestRequest());
+    const numberedRequest = Buffer.concat([header, body]);
+    this.#pendingRequests.set(requestNumber, { numberedRequest, slot: null, onServing, resolve });
+    this.#dispatchOldestRequest();
 
     return response.finally(() => {
       signal.removeEventListener('abort', onAbort);
-      this.#responseCallbacks.delete(requestNumber);
-      this.#queuedRequests.delete(requestNumber);
+      this.#pendingRequests.delete(requestNumber);
     });
   }
 
@@ -79,18 +100,25 @@ export class ReverseChannel {
    *
    * @returns A function that ends the pickup early. It must be called if the member disconnects.
    */
-  handlePickup(respond: PickupCallback): () => void {
+  handlePickup({ slot, servedRequests }: Pickup, respond: PickupCallback): () => void {
+    for (const [requestNumber, request] of this.#pendingRequests) {
+      if (servedRequests.includes(requestNumber)) request.onServing();
+      else if (request.slot === slot) request.resolve(BAD_GATEWAY);
+    }
+
+    // The member has given up the previous pickup of this slot, whose connection may be dead.
+    this.#waitingPickups.get(slot)?.(null);
+
     const finish: PickupCallback = (numberedRequest) => {
-      const wasWaiting = this.#waitingPickups.delete(finish);
+      if (this.#waitingPickups.get(slot) !== finish) return;
+      this.#waitingPickups.delete(slot);
       cancelTimer();
-      if (wasWaiting) respond(numberedRequest);
+      respond(numberedRequest);
     };
     const cancelTimer = this.#clock.setTimer(PICKUP_WAIT_MS, () => finish(null));
-    this.#waitingPickups.add(finish);
+    this.#waitingPickups.set(slot, finish);
 
-    const [oldestPickup] = this.#waitingPickups;
-    if (this.#waitingPickups.size > MAX_WAITING_PICKUPS) oldestPickup?.(null);
-    if (this.#queuedRequests.size > 0) finish(this.#takeOldestRequest());
+    this.#dispatchOldestRequest();
     return () => finish(null);
   }
 
@@ -99,18 +127,25 @@ export class ReverseChannel {
     if (reply.length < REPLY_HEADER_BYTES) return;
 
     const header = new DataView(reply.buffer, reply.byteOffset, REPLY_HEADER_BYTES);
-    const onResponse = this.#responseCallbacks.get(header.getUint32(0));
-    onResponse?.({
+    const request = this.#pendingRequests.get(header.getUint32(0));
+    request?.resolve({
       status: header.getUint16(REQUEST_NUMBER_BYTES),
       body: reply.subarray(REPLY_HEADER_BYTES),
     });
   }
 
-  #takeOldestRequest(): Uint8Array | null {
-    for (const [requestNumber, numberedRequest] of this.#queuedRequests) {
-      this.#queuedRequests.delete(requestNumber);
-      return numberedRequest;
-    }
-    return null;
+  failAllRequests(): void {
+    for (const request of this.#pendingRequests.values()) request.resolve(BAD_GATEWAY);
+  }
+
+  /** Passes the oldest waiting request to the newest pickup, which is the least likely to be on a dead connection. */
+  #dispatchOldestRequest(): void {
+    const request = [...this.#pendingRequests.values()].find(({ slot }) => slot === null);
+    const newestPickup = [...this.#waitingPickups].at(-1);
+    if (request === undefined || newestPickup === undefined) return;
+
+    const [slot, finishPickup] = newestPickup;
+    request.slot = slot;
+    finishPickup(request.numberedRequest);
   }
 }

@@ -4,10 +4,11 @@
  */
 import type { RequestHandler } from 'express';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { PICKUP_PATH, REPLY_PATH } from '../member-protocol.ts';
+import { REPLY_PATH } from '../member-protocol.ts';
 import { SYNC_ROUTE_DEFAULTS } from '../options.ts';
 import { sendRefusal } from '../server/refusals.ts';
 import { findRequester } from '../server/requester.ts';
+import { parsePickupTarget } from './pickup.ts';
 import type { ReverseChannel } from './reverse-channel.ts';
 
 export interface ReverseRouteDependencies {
@@ -36,14 +37,18 @@ export function createReverseRoute({ openReverseChannel }: ReverseRouteDependenc
 
   return async (request, response, next) => {
     const requester = findRequester(response);
-    if (requester === null || (request.url !== PICKUP_PATH && request.url !== REPLY_PATH)) return next();
+    if (requester === null) return next();
+    const pickup = parsePickupTarget(request.url);
+    if (pickup === null && request.url !== REPLY_PATH) return next();
 
     const { member } = requester;
     const channel = openReverseChannel?.(member) ?? null;
     if (channel === null) return sendRefusal(response, 'not-understood');
 
-    if (request.url === PICKUP_PATH) {
-      const endPickup = channel.handlePickup((numberedRequest) => response.status(200).end(numberedRequest));
+    if (pickup !== null) {
+      const endPickup = channel.handlePickup(pickup, (numberedRequest) => {
+        response.status(numberedRequest === null ? 204 : 200).end(numberedRequest);
+      });
       response.once('close', endPickup);
       return;
     }

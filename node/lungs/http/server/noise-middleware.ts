@@ -28,7 +28,6 @@ import {
   IDENTITY_PATH,
   isSyncRequest,
   parseIntegerHeader,
-  PICKUP_PATH,
   PORT_HEADER,
   REPLY_PATH,
   STATE_PATH,
@@ -38,6 +37,7 @@ import {
   WALL_CLOCK_HEADER,
   type MemberKeys,
 } from '../member-protocol.ts';
+import { parsePickupTarget } from '../reverse/pickup.ts';
 import { sendRefusal, type Refusal } from './refusals.ts';
 import { SocketByteCounter } from '../socket-byte-counter.ts';
 import { BodyReader } from './body-reader.ts';
@@ -61,8 +61,11 @@ export interface MemberRoutesDependencies extends ResponseEncryptionDependencies
    * every node that has the cluster key counts as a member.
    */
   readonly isNonMember?: (node: NodeId) => boolean;
-  /** Called when a member's request reveals the base URL of the member's own HTTP server. The URL may be invalid. */
-  readonly onRequesterAddress?: (member: NodeId, url: string, isDialOutOnly: boolean) => void;
+  /**
+   * Called for each request of a member, with the base URL of the member's own HTTP server. The URL may be invalid, and
+   * is null if the request reveals none.
+   */
+  readonly onRequesterAddress?: (member: NodeId, url: string | null, isDialOutOnly: boolean) => void;
   /** Counts the bytes of members' requests and of their responses, including headers. */
   readonly onBytes?: TrafficCounter;
 }
@@ -284,7 +287,7 @@ function reportSender(
   sink(wallMs === null ? peerSeenEvent : { ...peerSeenEvent, wallMs });
 
   const url = innerRequest.headers[URL_HEADER] ?? findSenderUrl(socket, getHeader(PORT_HEADER));
-  if (url !== null) dependencies.onRequesterAddress?.(sender, url, getHeader(DIAL_OUT_ONLY_HEADER) === '1');
+  dependencies.onRequesterAddress?.(sender, url, getHeader(DIAL_OUT_ONLY_HEADER) === '1');
 }
 
 /** Combines the sender's IP address with the port that it has named. Returns null if it has named no valid port. */
@@ -345,7 +348,8 @@ function pickAllowedHeaders(rawHeaders: unknown): Record<string, string> {
 
 function isAllowedGetTarget(target: string): boolean {
   return (
-    [STATE_PATH, IDENTITY_PATH, STATUS_PATH, PICKUP_PATH].includes(target) ||
+    [STATE_PATH, IDENTITY_PATH, STATUS_PATH].includes(target) ||
+    parsePickupTarget(target) !== null ||
     LONG_POLL_TARGET_PATTERN.test(target)
   );
 }

@@ -41,6 +41,8 @@ interface Deadline {
   readonly signal: AbortSignal;
   /** Extends the time for a long message. */
   readonly transfer: TransferDeadline;
+  /** Aborts the signal before the time is up. */
+  readonly cancel: () => void;
   /** Releases the timer. Call this function when the exchange has ended. */
   readonly clear: () => void;
 }
@@ -92,6 +94,8 @@ export class Exchanges {
   readonly #options: ExchangesOptions;
   /** The abort controllers of all running exchanges. */
   readonly #controllers = new Set<AbortController>();
+  /** The deadlines of this node's running requests, by the id of the exchange. */
+  readonly #requestDeadlines = new Map<number, Deadline>();
 
   constructor(dependencies: ExchangesDependencies, options: ExchangesOptions) {
     this.#dependencies = dependencies;
@@ -115,6 +119,11 @@ export class Exchanges {
     for (const controller of this.#controllers) controller.abort(new Error('stopping'));
   }
 
+  /** Makes a request of this node fail, if the request is still running. */
+  cancelRequest(exchange: number): void {
+    this.#requestDeadlines.get(exchange)?.cancel();
+  }
+
   /** Sends a request, and reports the outcome through `onResponse` or `onRequestFailed`. */
   async sendRequest(request: OutboundRequest): Promise<void> {
     const { clock, findConnection, onResponse, onRequestFailed } = this.#dependencies;
@@ -132,6 +141,7 @@ export class Exchanges {
 
     const startedAtMs = clock.getMonotonicMs();
     const deadline = this.#startDeadline(timeoutMs, bytes.length);
+    this.#requestDeadlines.set(exchange, deadline);
     let stream: Stream | null = null;
     try {
       stream = await connection.newStream(EXCHANGE_PROTOCOL, {
@@ -152,6 +162,7 @@ export class Exchanges {
       onRequestFailed(peer, exchange, summarizeError(cause));
     } finally {
       deadline.clear();
+      this.#requestDeadlines.delete(exchange);
       // Aborting is the normal way to release the stream, even after a success. libp2p requires an error for it.
       stream?.abort(new Error('exchange over'));
     }
@@ -238,6 +249,7 @@ export class Exchanges {
     return {
       signal: controller.signal,
       transfer,
+      cancel: () => controller.abort(new Error('cancelled')),
       clear: () => {
         transfer.cancel();
         this.#controllers.delete(controller);
