@@ -238,7 +238,10 @@ async function measureInTurns(
     writesPerSecond: results.reduce((sum, result) => sum + result.writesPerSecond, 0) / TURN_COUNT,
     hedgedPercent: results.reduce((sum, result) => sum + result.hedgedPercent, 0) / TURN_COUNT,
   });
-  return { old: computeMeans(turns.map((turn) => turn.old)), new: computeMeans(turns.map((turn) => turn.new)) };
+  return {
+    old: computeMeans(turns.map((turn) => turn.old)),
+    new: computeMeans(turns.map((turn) => turn.new)),
+  };
 }
 
 async function compareProcessorCost(
