@@ -74,7 +74,10 @@ describe('clocks and versions', () => {
 
   it('names an unreachable member, and sends nothing to its remembered URL', async () => {
     let requestCount = 0;
-    const url = await startServer((_request, response) => response.end(String((requestCount += 1))));
+    const url = await startServer((_request, response) => {
+      requestCount += 1;
+      response.end(String(requestCount));
+    });
 
     const { output } = await runDoctor({ peers: [createPeer('gone', { url, p2p: DEAD, http: DEAD })] });
 
