@@ -167,7 +167,7 @@ async function runDoctor(
     },
   };
   const exitCode = await DOCTOR_COMMAND.run(context as CommandContext);
-  return { output, exitCode };
+  return { output, exitCode: exitCode ?? 0 };
 }
 
 /** Starts the API of a node that requires the token for reads, and returns its URL. */
