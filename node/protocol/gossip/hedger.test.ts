@@ -137,7 +137,7 @@ it('remembers a bounded number of batches for a silent member', () => {
 function createTrainedHedger(latencyMs: number) {
   const step = new Step();
   const hedger = new Hedger(
-    { step, isServedByGossip: () => true, getRttMs: () => 0 },
+    { step, isServedByGossip: () => true, getRttMs: () => 0, getFirstHedgeSize: () => 1 },
     GOSSIP_DEFAULTS.hedges,
   );
   const wait = (durationMs: number): void => step.begin({ wallMs: 0, monotonicMs: step.now + durationMs });

@@ -8,7 +8,7 @@
  * shows that gossip reaches it.
  *
  * A response is also late if the member is merely busy, and two limits keep that case cheap:
- * - Hedging begins with a single record. As in TCP's slow start, the limit grows whenever the member responds to a
+ * - Hedging begins with very few records. As in TCP's slow start, the limit grows whenever the member responds to a
  *   direct request. A busy member responds to the gossip first, and that ends the hedging.
  * - A budget stops hedges that keep turning out to be unnecessary (hedge-budget.ts).
  *
@@ -29,6 +29,8 @@ export interface HedgerDependencies {
   readonly isServedByGossip: (id: NodeId) => boolean;
   /** Returns the round-trip time of the member's P2P link, or 0 if none has been measured. */
   readonly getRttMs: (id: NodeId) => number;
+  /** Returns how many records a member may get before it has responded to a hedge. */
+  readonly getFirstHedgeSize: () => number;
 }
 
 /** Records that must be sent to a member directly. */
@@ -139,7 +141,7 @@ export class Hedger {
       }
 
       if (this.#computeDueAt(member, state) <= step.now)
-        state.hedging = { hedgedCount: 0, maxHedgedCount: 1 };
+        state.hedging = { hedgedCount: 0, maxHedgedCount: this.#dependencies.getFirstHedgeSize() };
       const { hedging, unconfirmedBatches } = state;
       if (hedging === null) continue;
 

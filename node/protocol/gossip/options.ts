@@ -63,9 +63,8 @@ export interface HedgeOptions {
    */
   readonly maxUnconfirmedBatches: number;
   /**
-   * The first hedge to a member has one record, and each direct response multiplies the limit by this factor. With the
-   * default of 8, the second hedge catches up with 30 writes per second at a round trip of 100 ms. Raising it wastes
-   * more copies if HTTP overtakes gossip by chance.
+   * Each direct response multiplies the number of records that a member may get by this factor. The default of 8 is an
+   * estimate. Raising it wastes more copies if HTTP overtakes gossip by chance.
    */
   readonly growthFactor: number;
   readonly budget: HedgeBudgetOptions;
