@@ -136,6 +136,29 @@ it('finds an overdraft that no report shows, unless a credit without an outcome 
   expect([verdicts({ paid }), verdicts({ paid, extra: [credit] })]).toEqual([['no-overdraft fail'], []]);
 });
 
+describe('an account that spends money from a payer outside the test', () => {
+  const paid = [...PAID, payment(24_000, 'south', { from: 'caio', amount: 5 })];
+  const gift = payment(23_500, 'south', { id: 'south.1800000040.gift', to: 'caio', amount: 5 });
+
+  it('is not overdrawn', () => {
+    expect(verdicts({ paid, outside: [gift] })).toEqual([]);
+  });
+
+  it.each<[string, Partial<Payment>]>([
+    ['too small', { amount: 4 }],
+    ['rejected', { outcome: 'no-funds' }],
+  ])('is overdrawn if the outside payment was %s', (_what, more) => {
+    expect(verdicts({ paid, outside: [{ ...gift, ...more }] })).toEqual(['no-overdraft fail']);
+  });
+
+  it('is neither accused nor cleared before the exports have been read', () => {
+    expect(verdicts({ paid, outside: [gift], isAudited: false })).toEqual([
+      'no-overdraft unknown',
+      'money-kept unknown',
+    ]);
+  });
+});
+
 describe('a site that settles nothing from 2 s to 8 s', () => {
   const paid = PAID.filter(
     ({ id, endedAt }) => id.startsWith('south') || endedAt <= 2_000 || endedAt >= 8_000,
@@ -200,16 +223,29 @@ function balances(
   };
 }
 
+interface HistoryOptions {
+  readonly paid?: readonly Payment[];
+  /** Payments that are on record and in the last balances, but that no client of the test has sent. */
+  readonly outside?: readonly Payment[];
+  readonly isAudited?: boolean;
+  readonly fault?: FaultSpec;
+  readonly extra?: readonly Line[];
+  readonly payEveryMs?: number;
+}
+
 /** All that is `paid` is on record and in the last balances. The fault lasts from 2 s to 8 s. */
 function verdicts({
   paid = PAID,
   fault = CUT,
   extra = [],
   payEveryMs = 1_000,
-}: { paid?: readonly Payment[]; fault?: FaultSpec; extra?: readonly Line[]; payEveryMs?: number } = {}) {
+  outside = [],
+  isAudited = true,
+}: HistoryOptions = {}) {
+  const recorded = [...paid, ...outside];
   const issued = Object.entries({ ana: 1_000, bia: 0, caio: 0 });
   const last = new Map(issued);
-  for (const { from, to, amount } of paid.filter(({ outcome }) => outcome === 'settled'))
+  for (const { from, to, amount } of recorded.filter(({ outcome }) => outcome === 'settled'))
     last.set(from, (last.get(from) ?? 0) - amount).set(to, (last.get(to) ?? 0) + amount);
   const phases = Object.entries({
     begun: 2_000,
@@ -236,7 +272,7 @@ function verdicts({
     ),
     {
       ...LEDGER_EVENTS.recorded.createOp(
-        paid.map(({ id, from, to, amount, outcome, entry = 0 }) => ({
+        (isAudited ? recorded : []).map(({ id, from, to, amount, outcome, entry = 0 }) => ({
           id,
           from,
           to,
@@ -247,7 +283,7 @@ function verdicts({
       ),
       time: 30_000,
     },
-    { ...LEDGER_EVENTS.audit.createOp({ problem: null }), time: 30_000 },
+    ...(isAudited ? [{ ...LEDGER_EVENTS.audit.createOp({ problem: null }), time: 30_000 }] : []),
     ...extra,
   ];
   const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);

@@ -15,7 +15,7 @@
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import { livenessChecker } from './liveness-checker.ts';
-import { parseTransferId, type Payment } from './operations.ts';
+import { parseTransferId, type Payment, type RecordedTransfer } from './operations.ts';
 import { checkDeadlines } from './deadline-checker.ts';
 import {
   createPaymentViolation,
@@ -69,7 +69,13 @@ function createChecker(name: string, claim: string, check: (payments: PaymentHis
 
 /** Checks that no process has reported a negative balance, and that the settled payments do not imply one. */
 function checkNoOverdraft(payments: PaymentHistory): Finding {
-  const violations = [...payments.negativeBalanceViolations, ...findImpliedOverdrafts(payments)];
+  // A payer outside the test may have covered an implied overdraft, and only the exports show such payments.
+  const impliedOverdrafts = findImpliedOverdrafts(payments);
+  const haveExportsBeenRead = payments.audit !== null;
+  const violations = [
+    ...payments.negativeBalanceViolations,
+    ...(haveExportsBeenRead ? impliedOverdrafts : []),
+  ];
 
   const outcomes = payments.decidedPayments.map(({ outcome }) => outcome);
   const settledCount = outcomes.filter((outcome) => outcome === 'settled').length;
@@ -93,6 +99,11 @@ function checkNoOverdraft(payments: PaymentHistory): Finding {
       rejectedCount > 0,
       'no transfer was rejected for lack of funds, so the overdraft protection was not tested; use a longer run',
     ],
+    [
+      impliedOverdrafts.length === 0,
+      'an account has paid more than the clients of the test gave it, and the exports of the ledger have not ' +
+        'been read, so it is unknown whether another payer has covered the difference',
+    ],
   );
 }
 
@@ -109,6 +120,11 @@ function findImpliedOverdrafts(payments: PaymentHistory): readonly Violation[] {
 
   const violations: Violation[] = [];
   const maxBalances = new Map(payments.initialBalances);
+
+  // The history does not show when an outside payment was made, so its credit counts from the start.
+  for (const { to, amount } of listOutsidePayments(payments))
+    maxBalances.set(to, (maxBalances.get(to) ?? 0) + amount);
+
   for (const { account, amount, payment } of sortedChanges) {
     const maxBalance = (maxBalances.get(account) ?? 0) + amount;
     maxBalances.set(account, maxBalance);
@@ -123,6 +139,13 @@ function findImpliedOverdrafts(payments: PaymentHistory): readonly Violation[] {
       );
   }
   return violations;
+}
+
+/** Lists the exports' settled transfers that came from a payer outside the test, such as a visitor of the demo. */
+function listOutsidePayments(payments: PaymentHistory): readonly RecordedTransfer[] {
+  return payments.recordedTransfers.filter(
+    ({ id, outcome }) => outcome === 'settled' && !parseTransferId(id).isFromTestPayer,
+  );
 }
 
 /**
