@@ -43,6 +43,15 @@ export { defineEvent, defineNodeEvent } from './core/history/op.ts';
 export type { Op, InferOp } from './core/history/op.ts';
 export { findBudgetMs, type RunClaims } from './core/history/properties.ts';
 export { createOutcomeLane } from './core/lane.ts';
+export type {
+  BilingualText,
+  SummaryPage,
+  SummaryPageBuilder,
+  SummaryPageContent,
+  SummaryRow,
+  SummarySection,
+  SummaryTable,
+} from './core/summary-page.ts';
 export type { WorkloadClients, FaultWatch, FaultHold, Injection, TargetWorkload } from './core/workload.ts';
 
 // Checkers. A checker reads the history and decides whether a claim, such as "no write is lost", is true.

@@ -18,6 +18,7 @@ import type { RunContext } from './run-context.ts';
 import type { ScheduledAction, Chapter, Schedule } from './nemesis/schedule.ts';
 import { LAB_EVENTS } from './history/events.ts';
 import type { Op } from './history/op.ts';
+import type { SummaryPage } from './summary-page.ts';
 
 export interface TargetWorkload {
   readonly name: string;
@@ -34,6 +35,8 @@ export interface TargetWorkload {
   readonly lanes?: readonly TimelineLane[];
   /** Defines the report's chart of how long writes take to become readable on all nodes. */
   readonly visibility?: WriteVisibilityChart;
+  /** Defines a printable page that summarises a run in the workload's own terms. */
+  readonly summaryPage?: SummaryPage;
   /** Returns a label if the report's timeline should mark the moment of this history entry, and null otherwise. */
   findMark?(op: Op): string | null;
   /**

@@ -3,8 +3,10 @@
  * that have been edited.
  *
  * Every checker (the code that evaluates one claim about the system) reads the run's history (its log of operations and
- * faults) again, and the verdict is computed again. Every difference from the recorded results is reported.
+ * faults) again, and the verdict is computed again. The workloads' printable summary pages are created again too. Every
+ * difference from the recorded results is reported.
  */
+import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckerResult } from '../core/checker.ts';
@@ -25,6 +27,7 @@ import { parseAbort } from '../core/run/abort.ts';
 import { HistoryUnreadableError } from '../core/history/op.ts';
 import type { InferOp } from '../core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
+import { type RenderedSummaryPage, SummaryPageSet } from '../report/summary-pages.ts';
 
 export interface RunReevaluation {
   /** The results that the run has recorded in results.json. */
@@ -52,6 +55,7 @@ interface HistorySummary {
   readonly chapters: RunResults['chapters'];
   readonly faultEvents: readonly InferOp<typeof FAULT_EVENT>[];
   readonly chapterEvents: readonly InferOp<typeof LAB_EVENTS.chapter>[];
+  readonly summaryPages: readonly RenderedSummaryPage[];
 }
 
 /**
@@ -121,6 +125,8 @@ export async function reevaluateRun(
   if (results.unproven !== firstUnprovenReason)
     differences.push('the results and the evidence disagree on which fault is not verified');
 
+  differences.push(...compareSummaryPages(directory, history.summaryPages));
+
   return { results, checks, differences };
 }
 
@@ -152,6 +158,7 @@ async function summarizeHistory(
   const runHeaders: RunHeader[] = [];
   const faultEvents: InferOp<typeof FAULT_EVENT>[] = [];
   const chapterEvents: InferOp<typeof LAB_EVENTS.chapter>[] = [];
+  const summaryPageSet = new SummaryPageSet(target);
   let hasNoScenarioActivity = true;
 
   const createEvaluator = (): HistoryEvaluator => {
@@ -169,6 +176,7 @@ async function summarizeHistory(
     if (LAB_EVENTS.run.is(op)) runHeaders.push(op.value);
     if (FAULT_EVENT.is(op)) faultEvents.push(op);
     if (LAB_EVENTS.chapter.is(op)) chapterEvents.push(op);
+    summaryPageSet.add(op);
 
     evaluator ??= createEvaluator();
     evaluator.add(op);
@@ -188,6 +196,7 @@ async function summarizeHistory(
     chapters: evaluator.chapters,
     faultEvents,
     chapterEvents,
+    summaryPages: summaryPageSet.render(results),
   };
 }
 
@@ -234,6 +243,18 @@ function compareWithHistory(history: HistorySummary, results: RunResults): reado
   if (!isEqualAsJson(history.measurements, results.measurements))
     differences.push('the measured times differ from the history');
   return differences;
+}
+
+/** Checks that the run has exactly the summary pages that follow from its history and its results. */
+function compareSummaryPages(directory: string, pages: readonly RenderedSummaryPage[]): readonly string[] {
+  return pages.flatMap(({ fileName, html: expectedHtml }) => {
+    const file = path.join(directory, fileName);
+    const storedHtml = existsSync(file) ? readFileSync(file, 'utf8') : null;
+    if (storedHtml === expectedHtml) return [];
+    return storedHtml === null
+      ? [`the page ${fileName} is missing`]
+      : [`the page ${fileName} differs from the history`];
+  });
 }
 
 /** Checks that the history belongs to the same run as the results. */

@@ -19,24 +19,38 @@ import { renderGateJunit, renderJunit } from './junit.ts';
 import { GateProgressReporter } from './progress.ts';
 import type { ProgressOptions } from './progress.ts';
 import { appendToJobSummary, renderMarkdownSummary } from './markdown-summary.ts';
+import { SummaryPageSet } from './summary-pages.ts';
 import { TimelineBuilder } from './timeline.ts';
 
-/** Executes one run, and writes report.html and junit.xml into the run's directory. */
+/** Executes one run, and writes report.html, junit.xml and the workloads' summary pages into the run's directory. */
 export async function runAndReport(options: RunOptions): Promise<Run> {
   const { target, nodes: nodeCount } = options;
   const timelineBuilder = new TimelineBuilder(target.createLayout(nodeCount).nodes, target.workloads);
+  const summaryPageSet = new SummaryPageSet(target);
   const finishedRun = await run({
     ...options,
     onOperation: (op) => {
       timelineBuilder.add(op);
+      summaryPageSet.add(op);
       options.onOperation?.(op);
     },
   });
 
   const { results, proofs, directory } = finishedRun;
+  const summaryPages = summaryPageSet.render(results);
+  for (const { fileName, html } of summaryPages) {
+    if (html !== null) writeFileSync(path.join(directory, fileName), html);
+  }
+
   // `proofs` holds the evidence that each fault took effect.
   const evidence = { version: results.version, proofs };
-  const htmlReport = renderRunReport({ results, evidence, timeline: timelineBuilder.build(), target });
+  const htmlReport = renderRunReport({
+    results,
+    evidence,
+    timeline: timelineBuilder.build(),
+    target,
+    summaryPages,
+  });
   writeFileSync(path.join(directory, RUN_FILES.junit), renderJunit([finishedRun]));
   writeFileSync(path.join(directory, RUN_FILES.report), htmlReport);
   return finishedRun;

@@ -46,7 +46,7 @@ function renderCleanUpResult({ leftovers, removed: removedCount }: RunResults['c
 }
 
 /** Renders the git commit that was tested, with a remark if the checkout had uncommitted changes. */
-function renderSourceVersion({ commit, dirty: isDirty }: Environment): Markup {
+export function renderSourceVersion({ commit, dirty: isDirty }: Environment): Markup {
   if (commit === null) return renderBilingual('no git checkout', 'sem repositório git');
 
   const remark = isDirty
@@ -55,7 +55,7 @@ function renderSourceVersion({ commit, dirty: isDirty }: Environment): Markup {
   return html`<code>${commit}</code> ${remark}`;
 }
 
-function describeMachine({ cpu, cores, memoryBytes, platform }: Environment): string {
+export function describeMachine({ cpu, cores, memoryBytes, platform }: Environment): string {
   return `${cpu}, ${cores} cores, ${(memoryBytes / BYTES_PER_GIB).toFixed(1)} GiB, ${platform}`;
 }
 

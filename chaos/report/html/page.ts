@@ -14,7 +14,6 @@ import { REPORT_STYLE_SHEET } from './style.ts';
 const SCRIPT_HASH = createHash('sha256').update(REPORT_SCRIPT).digest('base64');
 // `new Markup` marks a text as trusted HTML, which the tag `html` inserts without escaping it.
 const SCRIPT_ELEMENT = new Markup(`<script>${REPORT_SCRIPT}</script>`);
-const STYLE_ELEMENT = new Markup(`<style>${REPORT_STYLE_SHEET}</style>`);
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "style-src 'unsafe-inline'",
@@ -23,8 +22,13 @@ const CONTENT_SECURITY_POLICY = [
   "form-action 'none'",
 ].join('; ');
 
-/** Returns a complete HTML document with the given title and content. */
-export function renderPage(title: string, content: Markup): string {
+/**
+ * Returns a complete HTML document with the given title and content.
+ *
+ * @param extraStyleSheet Trusted CSS that follows the style sheet of the reports.
+ */
+export function renderPage(title: string, content: Markup, extraStyleSheet = ''): string {
+  const styleElement = new Markup(`<style>${REPORT_STYLE_SHEET}${extraStyleSheet}</style>`);
   const page = html`<html lang="en" data-lang="en">
     <head>
       <meta charset="utf-8" />
@@ -32,7 +36,7 @@ export function renderPage(title: string, content: Markup): string {
       <meta name="viewport" content="width=device-width, initial-scale=1" />
       <meta name="referrer" content="no-referrer" />
       <title>${title}</title>
-      ${STYLE_ELEMENT}
+      ${styleElement}
     </head>
     <body>
       <main>${content}</main>

@@ -6,6 +6,7 @@
 
 import type { EvidenceFile, RunResults, TargetTexts } from '../../core/run/results.ts';
 import { computeQuantile } from '../../core/util/quantile.ts';
+import type { RenderedSummaryPage } from '../summary-pages.ts';
 import type { Timeline } from '../timeline.ts';
 import { renderDiagnosis } from './diagnosis.ts';
 import { renderEnvironment } from './environment.ts';
@@ -30,13 +31,15 @@ export interface RunReportData {
   readonly timeline: Timeline;
   /** The title, descriptions and translations that the system under test supplies for its reports. */
   readonly target?: TargetTexts;
+  /** The workloads' printable pages, to which the report links. */
+  readonly summaryPages?: readonly RenderedSummaryPage[];
 }
 
 /** The maximum number of reasons that are listed next to the verdict. */
 const MAX_SHOWN_REASONS = 12;
 
 export function renderRunReport(report: RunReportData): string {
-  const { results, evidence, timeline, target = {} } = report;
+  const { results, evidence, timeline, target = {}, summaryPages = [] } = report;
   const { translations = {} } = target;
   const { diagnosis, chapters = [] } = results;
 
@@ -50,7 +53,7 @@ export function renderRunReport(report: RunReportData): string {
 
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
-    html`${header}${verdict}${keyFigures}${charts}
+    html`${header}${verdict}${summaryPages.map(renderSummaryPageLink)}${keyFigures}${charts}
     ${renderMeasurementsTable(results, target)}${renderClaimsTable(results, timeline, translations)}
     ${renderEvidenceTable(evidence.proofs)}${renderEnvironment(results)}${renderFooter()}`,
   );
@@ -103,6 +106,15 @@ function renderVerdict({ verdict, reasons, checks }: RunResults): Markup {
     <strong>${BILINGUAL_VERDICT_LABELS[verdict]}</strong>
     <div>${VERDICT_EXPLANATIONS[verdict]}${otherReasons.length === 0 ? null : reasonList}</div>
   </div>`;
+}
+
+/** Renders the link to a printable page. Returns null if this run has no such page. */
+function renderSummaryPageLink(page: RenderedSummaryPage): Markup | null {
+  if (page.html === null) return null;
+
+  const { english, portuguese } = page.title;
+  const text = renderBilingual(`${english} (printable page)`, `${portuguese} (página para impressão)`);
+  return html`<p><a href="${page.fileName}">${text}</a></p>`;
 }
 
 /** Renders the row of large numbers below the verdict. */

@@ -109,3 +109,25 @@ main{max-width:none;padding:0}.languages{display:none}section,.verdict,.figures 
 section{padding:10px 14px}section.long{break-inside:auto}tr{break-inside:avoid}
 body{font-size:12px}button.jump{text-decoration:none}svg{min-width:0}.wide{overflow:visible}}
 `;
+
+/**
+ * The rules that a printable summary page adds to the style sheet of the reports. Its sizes are relative to the size of
+ * the body's font, which is smaller on paper so that the page fits on one sheet.
+ */
+export const SUMMARY_STYLE_SHEET = `
+body{font-size:14px;line-height:1.3}
+main{max-width:1080px}
+h1{font-size:1.9em;margin:0}h2{font-size:1.2em;margin:0 0 .25em}.brand{font-size:.9em}
+.verdict{margin:.7em 0;padding:.6em 1em;gap:1.5em;border-radius:6px}
+.verdict>div{flex:none}.verdict strong{font-size:1.9em}
+.facts{font-size:1em;gap:.1em .8em}
+.sections{display:grid;grid-template-columns:1fr 1fr;gap:.8em 1.6em}
+section{background:none;border:0;padding:0;margin:0;min-width:0}section.full{grid-column:1/-1}
+p{margin:.35em 0 0}ul{margin:0;padding-left:1.2em}li{margin:0 0 .15em}
+table{font-size:1em;min-width:640px}th,td{font-size:1em;padding:.2em .8em .2em 0;vertical-align:top}
+tbody th{color:var(--ink);width:21%}tr:last-child td{border-bottom:1px solid var(--line)}
+.definition{color:var(--soft);font-size:.92em;padding:.25em 0 .2em .6em}
+footer{font-size:.92em;margin-top:.8em}
+@media screen and (max-width:640px){section.half{grid-column:1/-1}}
+@media print{@page{size:A4 portrait;margin:11mm 12mm}body{font-size:8pt}}
+`;
