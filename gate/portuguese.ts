@@ -202,6 +202,11 @@ export const TRANSLATIONS: Translations = {
     'Sem --strict-timing, nós reais só reprovam se levarem mais que o ' +
     'triplo da meta. O tempo de espera por uma CPU não conta.',
 
+  // The faults of the ledger's processes, as the page about payments names them.
+  'ledger process killed': 'processo do livro-razão derrubado',
+  'ledger process frozen': 'processo do livro-razão congelado',
+  'ledger process with a wrong clock': 'processo do livro-razão com relógio errado',
+
   // The names of measured times.
   '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',
   'P2P cut → first write over HTTP, outgoing': 'P2P cortado → primeira escrita por HTTP, de saída',

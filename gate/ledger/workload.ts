@@ -29,6 +29,7 @@ import { createLedgerLayout, MIN_LEDGER_NODES } from './layout.ts';
 import { LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import { replaceWipedWitnesses } from './operator.ts';
 import { PauseTracker } from './pause-tracker.ts';
+import { PAYMENTS_PAGE } from './payments-page.ts';
 import { Payers } from './payers.ts';
 import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
 
@@ -61,6 +62,7 @@ export function createLedgerWorkload(program?: string): TargetWorkload {
     createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
     // A lane is a row in the timeline of a run's report. `f` is the name under which the history records a payment.
     lanes: [createOutcomeLane(PAY_CALL.f)],
+    summaryPage: PAYMENTS_PAGE,
     open: (lab, schedule) => createLedgerClients(lab, schedule, program),
   };
 }
