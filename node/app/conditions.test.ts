@@ -120,6 +120,18 @@ it.each(createHealthChecks({} as HealthCheckDependencies))(
   },
 );
 
+it.each([
+  [null, /^Start the other members\..*AETHEL_LATTICE_NODES/],
+  ['node', /^Start more replicas.*--scale.*"node" in AETHEL_DISCOVERY_DNS/],
+])('advises an isolated node whose name for discovery is %s on its own settings', (discoveryDns, remedy) => {
+  const { clock, parts, logged } = wholeTable();
+  set(parts.config, { discoveryDns });
+  set(parts.core.getModeReport(), { mode: 'NONE' });
+
+  clock.pass(75_000);
+  expect(logged).toMatchObject([{ condition: 'lungs', remedy: expect.stringMatching(remedy) }]);
+});
+
 it('a refusal is a warning only if it repeats, and ends by itself', () => {
   const { clock, parts, watch } = wholeTable();
   const counts = [0, 0, 0, 80_000].map((ms) => {
@@ -269,6 +281,7 @@ function healthy(clock: HandClock) {
   return {
     config: {
       latticeNodes: ['http://peer'],
+      discoveryDns: null,
       stateDir: 'state',
       test: { limitsSeed: null, failpoints: false },
     },

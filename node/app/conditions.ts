@@ -179,9 +179,7 @@ function createReadinessChecks(dependencies: HealthCheckDependencies): readonly 
         const isIsolated = !isStandaloneNode(config) && core.getModeReport().mode === 'NONE';
         return isIsolated ? 'this node cannot reach any other cluster member over P2P or HTTP' : null;
       },
-      remedy:
-        'Start the other members (with Docker Compose, use --scale node=5). If they are running, ' +
-        'check the firewall, and the addresses in AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS.',
+      remedy: () => describeIsolationRemedy(config),
     },
     {
       name: 'catching_up',
@@ -194,6 +192,21 @@ function createReadinessChecks(dependencies: HealthCheckDependencies): readonly 
         'remove it with `aethel member forget ID`.',
     },
   ];
+}
+
+/** Advises a node that reaches no member. The advice depends on how the node finds the other members. */
+function describeIsolationRemedy({ discoveryDns }: Config): string {
+  if (discoveryDns === null) {
+    return (
+      'Start the other members. If they are running, check the firewall, and the addresses in ' +
+      'AETHEL_LATTICE_NODES and AETHEL_P2P_BOOTSTRAP.'
+    );
+  }
+
+  return (
+    'Start more replicas of this service (Docker Compose has the option --scale). If they are running, check the ' +
+    `firewall, and that the name "${discoveryDns}" in AETHEL_DISCOVERY_DNS resolves to their addresses.`
+  );
 }
 
 /**
