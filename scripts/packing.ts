@@ -3,7 +3,7 @@
  * packing npm packages.
  */
 import { execFile } from 'node:child_process';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import project from '../package.json' with { type: 'json' };
@@ -36,6 +36,10 @@ export async function packNpmPackage(job: ReleaseJob, manifest: object): Promise
   const { file, directory } = job;
   const { version, license } = project;
   writeJson(path.join(directory, 'package.json'), { ...manifest, version, license });
+
+  // The file exists once the owner has chosen a licence. Most licences require that every copy contains their text.
+  const licenceFile = path.join(ROOT, 'LICENSE');
+  if (existsSync(licenceFile)) copyFileSync(licenceFile, path.join(directory, 'LICENSE'));
 
   const tarballName = await runProgram('npm', 'pack', directory, '--pack-destination', directory);
   renameSync(path.join(directory, tarballName), file);

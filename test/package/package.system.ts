@@ -4,6 +4,7 @@ import path from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { getNodeImageName } from '../../gate/cluster/containers/image.ts';
 import { VERSION } from '../../node/version.ts';
+import rootManifest from '../../package.json' with { type: 'json' };
 import { listDeadLinks } from '../../scripts/docs/links.ts';
 import { ROOT } from '../../scripts/packing.ts';
 import { TOOLS } from '../kubernetes/tools.ts';
@@ -88,7 +89,7 @@ describe('the release', () => {
   ])('has %s for Node %s, with a README and no dead link', (name, node, { directory }) => {
     const folder = path.join(directory, 'node_modules', name);
     const manifest: unknown = JSON.parse(read(folder, 'package.json'));
-    expect(manifest).toMatchObject({ version: VERSION, license: 'UNLICENSED', engines: { node } });
+    expect(manifest).toMatchObject({ version: VERSION, license: rootManifest.license, engines: { node } });
     expect(readdirSync(folder)).toContain('README.md');
     expect(listDeadLinks(readdirSync(folder), (page) => read(folder, page))).toEqual([]);
   });
