@@ -97,6 +97,17 @@ it('quotes the error with which calls keep failing, and not the errors during th
   });
 });
 
+it('gives duplicates the same symptom, whatever evidence the workload lists for them', () => {
+  const evidences = ['ana paid bia twice', 'caio paid zeca twice'].map((text) => {
+    const violations = [{ what: `item 7 was processed 2 times: ${text}`, at: 2_500, node: null }];
+    const check = { ...createFailedCheck('no-duplicates', 2_500), violations };
+    return evaluateRun(createRun('fail', [check], {}), CATEGORIES).failure?.evidence;
+  });
+
+  expect(evidences[0]?.details).toEqual(['item 7 was processed 2 times: ana paid bia twice']);
+  expect(evidences[0]?.symptom).toBe(evidences[1]?.symptom);
+});
+
 function evaluate(
   verdict: RunResults['verdict'],
   checks: readonly Check[],

@@ -6,6 +6,7 @@ import { toMessagePattern } from '../core/run/diagnosis.ts';
 import { listFailedCheckers } from '../core/run/results.ts';
 import type { RunResults } from '../core/run/results.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
+import { removeItemEvidence } from '../workloads/custom/checkers.ts';
 import { groupErrors, listErrorExamples } from './call-log.ts';
 import type { CallLog } from './call-log.ts';
 import { findRunProblem } from './run-factory.ts';
@@ -101,7 +102,7 @@ export function collectEvidence(
   const commonFields = {
     checker,
     otherCheckers: laterCheckers.filter((name) => !categories.mayBeNoise(name)),
-    symptom: `${checker} ${toMessagePattern(violationText)}`,
+    symptom: `${checker} ${toMessagePattern(removeItemEvidence(checker, violationText))}`,
     report: reportPath,
   };
 

@@ -90,6 +90,15 @@ const PASS_CAVEATS: Readonly<Record<string, string>> = {
 /** A pass needs at least this many accepted items, because fewer would prove little. */
 export const MIN_ACCEPTED_ITEMS = 10;
 
+/** In the text of a violation, this separator comes before the evidence that the user's list has for the item. */
+const EVIDENCE_SEPARATOR = ': ';
+
+/** Returns the text of a violation without the user's evidence, which differs between failures of the same kind. */
+export function removeItemEvidence(checkerName: string, violationText: string): string {
+  if (!Object.hasOwn(ITEM_RULES, checkerName)) return violationText;
+  return violationText.split(EVIDENCE_SEPARATOR)[0] ?? '';
+}
+
 /** Creates a checker for each claim about items that the run makes. */
 export function createItemCheckers(claims: RunClaims): readonly Checker[] {
   const claimedRules = Object.entries(ITEM_RULES).filter(([name]) => name in claims);
@@ -137,6 +146,7 @@ class ItemLog {
   readonly #tracker = new CallTracker();
   readonly #submitCalls: CustomCall[] = [];
   readonly #processedCountsById = new Map<string, readonly number[]>();
+  readonly #evidenceById = new Map<string, string>();
   /** The call names, such as `orders.submit`, of the workloads whose final list was recorded. */
   readonly #listedCallNames = new Set<string>();
   /** The format of the first list that lacks counts. It is undefined if all lists have counts. */
@@ -155,9 +165,10 @@ class ItemLog {
     this.#listError ??= error;
     if (error === undefined) this.#listedCallNames.add(`${workload}.submit`);
 
-    for (const [id, processedCount] of items) {
+    for (const [id, processedCount, evidence] of items) {
       const earlierCounts = this.#processedCountsById.get(id) ?? [];
       this.#processedCountsById.set(id, [...earlierCounts, processedCount]);
+      if (evidence !== undefined) this.#evidenceById.set(id, evidence);
     }
   }
 
@@ -203,8 +214,10 @@ class ItemLog {
     if (problem === null) return null;
 
     const submittedAtSeconds = (invokedAt / 1000).toFixed(1);
+    const evidence = this.#evidenceById.get(input.id);
+    const evidenceSuffix = evidence === undefined ? '' : `${EVIDENCE_SEPARATOR}${evidence}`;
     return {
-      what: `item ${input.id}, submitted ${submittedAtSeconds} s into the run, ${problem}`,
+      what: `item ${input.id}, submitted ${submittedAtSeconds} s into the run, ${problem}${evidenceSuffix}`,
       at: invokedAt,
       node,
     };

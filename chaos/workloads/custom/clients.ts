@@ -94,6 +94,7 @@ const MIN_ATTEMPT_TIMEOUT_MS = 10_000;
 const MAX_VALUE_LENGTH = 4_000;
 /** An error message quotes at most this many characters of an invalid list. */
 const MAX_QUOTED_LENGTH = 200;
+const MAX_EVIDENCE_LENGTH = 500;
 /** A call's id begins with this many characters from the end of the run's id. */
 const RUN_ID_SUFFIX_LENGTH = 11;
 /** A longer final list is split into several entries of the history. */
@@ -101,7 +102,14 @@ const MAX_ITEMS_PER_HISTORY_ENTRY = 10_000;
 
 /** Validates the result of a workload's function `list`. */
 const ItemList = z.array(
-  z.union([z.string(), z.object({ id: z.string(), processed: z.union([z.boolean(), z.int().min(0)]) })]),
+  z.union([
+    z.string(),
+    z.object({
+      id: z.string(),
+      processed: z.union([z.boolean(), z.int().min(0)]),
+      evidence: z.string().optional(),
+    }),
+  ]),
 );
 
 /** Calls are numbered per cluster instead of per run, because a shared cluster keeps the items of its earlier runs. */
@@ -468,12 +476,20 @@ export class CustomClients implements WorkloadClients {
     }
     this.#listFormatByWorkload.set(workloadName, detectListFormat(items));
 
-    // A bare id counts as processed once, and so does `processed: true`.
-    const itemsWithCounts = items.map((item) =>
-      typeof item === 'string' ? ([item, 1] as const) : ([item.id, Number(item.processed)] as const),
-    );
+    const itemsWithCounts = items.map((item) => this.#toListedItem(item));
     const submittedIds = new Set(this.#listSubmitCalls(workloadName).map((call) => call.id));
     return itemsWithCounts.filter(([id]) => submittedIds.has(id));
+  }
+
+  /** A bare id counts as processed once, and so does `processed: true`. Such an item needs no evidence. */
+  #toListedItem(item: z.infer<typeof ItemList>[number]): ListedItems[number] {
+    if (typeof item === 'string') return [item, 1];
+
+    const processedCount = Number(item.processed);
+    if (processedCount === 1 || item.evidence === undefined) return [item.id, processedCount];
+
+    const evidence = this.#context.secrets.redact(item.evidence).slice(0, MAX_EVIDENCE_LENGTH);
+    return [item.id, processedCount, evidence];
   }
 
   /** Repeats a user's check until it passes or the time is up, and records the last result. */

@@ -19,9 +19,11 @@ export function isCustomCall(call: Call | null): call is CustomCall {
 
 /**
  * The items that a user's workload has found in the system under test, each with the number of times that the system
- * has processed it.
+ * has processed it. An item that was not processed exactly once may also have the user's evidence.
  */
-export type ListedItems = readonly (readonly [id: string, processedCount: number])[];
+export type ListedItems = readonly z.infer<typeof ListedItem>[];
+
+const ListedItem = z.tuple([ShortText, z.number(), LongText.optional()]).readonly();
 
 /**
  * At the end of a run, a workload lists the items that the system has. This event records which of the submitted items
@@ -32,8 +34,8 @@ export const ITEMS_LISTED_EVENT = defineEvent(
   'listed',
   z.strictObject({
     workload: ShortText,
-    /** Pairs of an item's id and how often the item was processed. A long list is split over several events. */
-    items: z.array(z.tuple([ShortText, z.number()]).readonly()).readonly(),
+    /** Each item's id, how often it was processed, and any evidence. A long list is split over several events. */
+    items: z.array(ListedItem).readonly(),
     /**
      * Set if the workload's list had no counts. `ids` means that it had only the items' ids. `flags` means that it had
      * a boolean for whether each item was processed.

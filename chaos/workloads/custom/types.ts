@@ -64,9 +64,12 @@ export interface Workload {
 
 /**
  * An entry of a workload's list. `processed` states whether the item has had its effect, or how many times. An entry
- * that is only an id counts as processed.
+ * that is only an id counts as processed. If `processed` is not 1 or true, a finding quotes the first 500 characters of
+ * `evidence`, which can describe the effects in your own terms, such as the two transfers of a double payment.
  */
-export type Item = string | { readonly id: string; readonly processed: boolean | number };
+export type Item =
+  | string
+  | { readonly id: string; readonly processed: boolean | number; readonly evidence?: string };
 
 /**
  * Checks the final state, after the system has recovered and the clients have stopped. `context.calls` lists all calls
