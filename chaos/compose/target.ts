@@ -108,6 +108,10 @@ const TargetFields = z.strictObject({
   'start-limit': Duration.optional().describe('how long the nodes may take to get ready'),
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
   'copy-limit-mib': z.int().min(1).default(2_048).describe('how many MiB the lab may copy from host mounts'),
+  'copy-volumes': z
+    .boolean()
+    .optional()
+    .describe('false keeps a sweep from starting new projects from a copy of the volumes'),
   variables: VariableValues,
   services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), TargetService),
   clients: z.strictObject({

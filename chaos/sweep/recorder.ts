@@ -235,7 +235,6 @@ export class Recorder {
 
     await recorder?.lift();
     const calls = listRecordedCalls();
-    const hasSetup = cluster.setupResult?.value !== undefined;
 
     return {
       requests: redactRequests(requests, secrets),
@@ -245,7 +244,7 @@ export class Recorder {
         slowestCallMs: getSlowestCallMs(calls),
         failureShare: computeWorstFailureShare(calls),
         startMs: Math.round((callLog.steadyAt ?? 0) - cluster.buildMs),
-        benefitsFromSnapshot: hasSetup || (await measureVolumeBytes(cluster)) >= MIN_SNAPSHOT_BYTES,
+        benefitsFromSnapshot: await isSnapshotWorthTrying(cluster),
       },
     };
   }
@@ -372,6 +371,14 @@ export class Recorder {
   #run(project: PooledProject, plan: SweepRunPlan): Promise<Run> {
     return this.#pool.run(project, createRunOptions(this.#settings, plan));
   }
+}
+
+/** A system may not run on copied data. Finding that out takes the whole start limit, so a target can state it. */
+async function isSnapshotWorthTrying(cluster: TargetCluster): Promise<boolean> {
+  if (cluster.target['copy-volumes'] === false) return false;
+
+  const hasSetup = cluster.setupResult?.value !== undefined;
+  return hasSetup || (await measureVolumeBytes(cluster)) >= MIN_SNAPSHOT_BYTES;
 }
 
 /** Starts the nodes of a service, appends their requests to `requests`, and returns the first node's calls on files. */

@@ -16,4 +16,6 @@ services:
   south-2: *process
 clients: { port: api }
 module: workload.js
+# A node that runs on a copy of its data has no vote in the ledger.
+copy-volumes: false
 claims: { recovery: 30s }
