@@ -3,14 +3,20 @@
  * many places of a recorded run, which are called fault points. A trial tries one variant of a fault at one point.
  *
  * Both formats show the findings, what was not checked, and tables of the trials' outcomes. A table has a row for each
- * fault point, and a column for each variant. ./ci-reports.ts has the formats for CI systems.
+ * fault point, and a column for each variant. The page is in English and Portuguese (./portuguese.ts).
+ * ./ci-reports.ts has the formats for CI systems.
  */
 import path from 'node:path';
-import { BILINGUAL_VERDICT_LABELS } from '../report/html/bilingual-text.ts';
+import {
+  BILINGUAL_VERDICT_LABELS,
+  renderBilingual,
+  renderTranslated,
+} from '../report/html/bilingual-text.ts';
 import { html } from '../report/html/markup.ts';
-import { renderPage } from '../report/html/page.ts';
+import { LANGUAGE_SWITCH, renderPage } from '../report/html/page.ts';
 import { toSafeLine, renderTextTable } from '../report/text.ts';
 import { shorten } from './call-log.ts';
+import { PORTUGUESE_STATUS_LABELS, SWEEP_TRANSLATIONS } from './portuguese.ts';
 import type {
   BaselineEntrySummary,
   FindingSummary,
@@ -44,9 +50,9 @@ const STATUS_STYLES: Readonly<Record<TrialStatus, { readonly symbol: string; rea
   unsupported: { symbol: '-', cssClass: 'soft' },
   'not run': { symbol: '·', cssClass: 'soft' },
 };
-const LEGEND = Object.entries(STATUS_STYLES)
-  .map(([status, { symbol }]) => `${symbol} ${status}`)
-  .join(', ');
+const STATUSES = Object.keys(STATUS_STYLES) as readonly TrialStatus[];
+const LEGEND = formatLegend((status) => status);
+const PORTUGUESE_LEGEND = formatLegend((status) => PORTUGUESE_STATUS_LABELS[status][0]);
 /** The text format shortens longer names of fault points. */
 const MAX_POINT_NAME_LENGTH = 70;
 
@@ -89,22 +95,27 @@ export function renderSweepReport(summary: SweepSummary, directory: string): str
   const verdict = findings.some(({ status }) => status === 'new') ? 'fail' : summary.verdict;
   const interruptionNote = summary.verdict === 'interrupted' ? ['The sweep was stopped before its end.'] : [];
 
+  const result = renderBilingual(formatResult(summary), formatResultInPortuguese(summary));
+  const runLinkText = translate('The timeline and the logs of a failed run');
   const findingSections = findings.map(
     (finding) =>
       html`<section>
-        <h2>${formatFindingHeading(finding)}</h2>
+        <h2>${translate(formatFindingHeading(finding))}</h2>
         ${renderList(finding.details)}
-        <a href="${path.relative(directory, finding.report)}">The timeline and the logs of a failed run</a>
+        <a href="${path.relative(directory, finding.report)}">${runLinkText}</a>
       </section>`,
   );
   const tableSections = createStatusTables(summary.trials).map(renderTable);
 
   return renderPage(
     `${target}: sweep`,
-    html`<div class="brand">${target} · sweep · seed ${seed}</div>
+    html`<header class="top">
+        <div class="brand">${target} · ${translate('sweep')} · ${translate('seed')} ${seed}</div>
+        ${LANGUAGE_SWITCH}
+      </header>
       <div class="verdict v-${verdict}">
         <strong>${BILINGUAL_VERDICT_LABELS[verdict]}</strong>
-        <div>${formatResult(summary)} ${renderList([...interruptionNote, ...listRemarks(summary)])}</div>
+        <div>${result} ${renderList([...interruptionNote, ...listRemarks(summary)])}</div>
       </div>
       ${findingSections}${renderSection(UNCHECKED_HEADING, summary.uncheckedItems)}${tableSections}
       ${renderSection(CALL_ERRORS_HEADING, summary.callErrors)}`,
@@ -112,10 +123,11 @@ export function renderSweepReport(summary: SweepSummary, directory: string): str
 }
 
 /** Formats the last line of the report. A pass that is less than "all trials have passed" says so. */
-export function formatResult({ verdict, trials, findings }: SweepSummary): string {
-  const runCount = trials.filter(({ status }) => status !== 'not run').length;
-  const isLimitedPass = verdict === 'pass' && (runCount < trials.length || findings.length > 0);
-  const limitText = isLimitedPass ? ` No new finding in ${runCount} of ${trials.length} trials.` : '';
+export function formatResult(summary: SweepSummary): string {
+  const { trials } = summary;
+  const limitText = isLimitedPass(summary)
+    ? ` No new finding in ${countRunTrials(trials)} of ${trials.length} trials.`
+    : '';
   return `${formatTrialCounts(trials)}${limitText}`;
 }
 
@@ -123,12 +135,8 @@ export function formatResult({ verdict, trials, findings }: SweepSummary): strin
 export function formatTrialCounts(trials: readonly TrialSummary[]): string {
   if (trials.length === 0) return 'The sweep has no trials.';
 
-  const statusCounts = Object.keys(STATUS_STYLES).flatMap((countedStatus) => {
-    const count = trials.filter(({ status }) => status === countedStatus).length;
-    return count > 0 ? [`${count} ${countedStatus}`] : [];
-  });
-  const pointCount = new Set(trials.map(({ pointKind, point }) => `${pointKind} ${point}`)).size;
-  return `${trials.length} trials at ${pointCount} fault points: ${statusCounts.join(', ')}.`;
+  const statusCounts = countStatuses(trials).map(({ status, count }) => `${count} ${status}`);
+  return `${trials.length} trials at ${countPoints(trials)} fault points: ${statusCounts.join(', ')}.`;
 }
 
 export function formatFindingHeading({ status, headline }: FindingSummary): string {
@@ -143,28 +151,73 @@ export function listRemarks({ remarks, baselineEntries, shard }: SweepSummary): 
   return [...absentEntries, ...remarks];
 }
 
+function formatResultInPortuguese(summary: SweepSummary): string {
+  const { trials } = summary;
+  if (trials.length === 0) return 'A varredura não tem ensaios.';
+
+  const statusCounts = countStatuses(trials).map(({ status, count }) => {
+    const [singular, plural] = PORTUGUESE_STATUS_LABELS[status];
+    return `${count} ${count === 1 ? singular : plural}`;
+  });
+  const limitText = isLimitedPass(summary)
+    ? ` Nenhum achado novo em ${countRunTrials(trials)} de ${trials.length} ensaios.`
+    : '';
+  return `${trials.length} ensaios em ${countPoints(trials)} pontos de falha: ${statusCounts.join(', ')}.${limitText}`;
+}
+
+function isLimitedPass({ verdict, trials, findings }: SweepSummary): boolean {
+  return verdict === 'pass' && (countRunTrials(trials) < trials.length || findings.length > 0);
+}
+
+function countRunTrials(trials: readonly TrialSummary[]): number {
+  return trials.filter(({ status }) => status !== 'not run').length;
+}
+
+function countPoints(trials: readonly TrialSummary[]): number {
+  return new Set(trials.map(({ pointKind, point }) => `${pointKind} ${point}`)).size;
+}
+
+/** Returns the number of trials for each status that occurs. */
+function countStatuses(trials: readonly TrialSummary[]) {
+  return STATUSES.flatMap((status) => {
+    const count = trials.filter((trial) => trial.status === status).length;
+    return count > 0 ? [{ status, count }] : [];
+  });
+}
+
+function formatLegend(getLabel: (status: TrialStatus) => string): string {
+  return STATUSES.map((status) => `${STATUS_STYLES[status].symbol} ${getLabel(status)}`).join(', ');
+}
+
+function translate(english: string) {
+  return renderTranslated(english, SWEEP_TRANSLATIONS);
+}
+
 function renderSection(heading: string, entries: readonly string[]) {
   if (entries.length === 0) return html``;
   return html`<section>
-    <h2>${heading}</h2>
+    <h2>${translate(heading)}</h2>
     ${renderList(entries)}
   </section>`;
 }
 
 function renderList(lines: readonly string[]) {
   return html`<ul>
-    ${lines.map((line) => html`<li>${line}</li>`)}
+    ${lines.map((line) => html`<li>${translate(line)}</li>`)}
   </ul>`;
 }
 
 function renderTable({ pointKind, columns, rows }: StatusTable) {
-  const variantLegend = columns.map(({ variant, description }) => `${variant}: ${description}`).join('; ');
+  const variantLegend = columns.map(
+    ({ variant, description }, index) =>
+      html`${index === 0 ? '' : '; '}${variant}: ${translate(description)}`,
+  );
 
   return html`<section class="long wide">
-    <p class="note">${LEGEND}<br />${variantLegend}</p>
+    <p class="note">${renderBilingual(LEGEND, PORTUGUESE_LEGEND)}<br />${variantLegend}</p>
     <table>
       <tr>
-        <th>${pointKind}</th>
+        <th>${translate(pointKind)}</th>
         ${columns.map(({ variant }) => html`<th class="property">${variant}</th>`)}
       </tr>
       ${rows.map(
