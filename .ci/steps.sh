@@ -71,6 +71,8 @@ step chart full docker 'Kubernetes accepts the Helm chart' \
   'require_micromamba; npm run test:system -- test/kubernetes/chart'
 step ledger-compose full docker 'the ledger pays under compose' \
   'npm run test:system -- ledger/test/compose'
+step gateway full docker "a sweep finds the example gateway's double payment, and passes its correction" \
+  'npm run test:system -- ledger/test/gateway -t "the pitch"'
 step ledger-model full 'docker model-checker' "no state of the ledger's models spends money twice" \
   'npm run test:system -- ledger/test/model'
 step compose-versions full 'docker namespaces' 'the first compose command works on the oldest and installed Compose' \
@@ -105,6 +107,8 @@ step faults nightly docker 'every fault takes effect and heals' \
   'npm run test:system -- gate/test/faults'
 step sweep nightly 'docker browser' 'a sweep finds the bugs of the shop' \
   'npm run test:system -- test/sweep'
+step gateway-faults nightly docker 'the corrected gateway also passes the faults that the pitch leaves out' \
+  'npm run test:system -- ledger/test/gateway -t "other faults"'
 for target in galera nats patroni postgres redis zookeeper; do
   step "target-$target" nightly docker "the lab shows what is known of $target" \
     "npm run chaos -- --target chaos/examples/$target/target.yml"

@@ -48,6 +48,7 @@ jobs:
           - adversaries
           - chart
           - ledger-compose
+          - gateway
           - ledger-model
           - compose-versions
           - documents

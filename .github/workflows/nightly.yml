@@ -23,6 +23,7 @@ jobs:
           - weakened-nodes
           - faults
           - sweep
+          - gateway-faults
           - target-galera
           - target-lattice
           - target-nats

@@ -1,0 +1,61 @@
+/** The sweep of the example gateway (../gateway/README.md) finds the double payment, and passes the correction. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { lab, scratch } from '../../chaos/test/targets/lab.ts';
+
+const TARGET = ['--target', 'ledger/gateway/target.yml'];
+const SWEEP = [
+  'sweep',
+  ...TARGET,
+  '--out',
+  path.join(scratch, 'resilience'),
+  '--fail-fast',
+  '--repeats',
+  '2',
+];
+const SCOPE_OF_PITCH = ['--only', 'message', 'syscall'];
+const CORRECTED = ['--var', 'version=corrected'];
+
+/** Matches two transfers whose ids differ only in their deadline. */
+const DOUBLE_PAYMENT =
+  /item (\S+), .* processed 2 times: R\$ 250 ana → bia \(north\.\d+\.\1\) \+ R\$ 250 ana → bia \(north\.\d+\.\1\)/;
+
+describe('the pitch', () => {
+  it('finds the double payment of the original gateway', async () => {
+    const output = await lab(1, [...SWEEP, ...SCOPE_OF_PITCH]);
+
+    expect(output).toContain(
+      '\nDuplicate item: payment.submit takes effect twice when the response is lost ' +
+        '[gateway → ledger: POST /transfers].\n' +
+        '  Reproduced in 2 of 2 runs. When the request is lost instead, 0 of 2 trials fail.\n',
+    );
+    expect(output).toMatch(DOUBLE_PAYMENT);
+    expect(output).not.toContain('a copy of the volumes');
+  });
+
+  it('passes the corrected gateway, also when it is killed while it writes', async () => {
+    const output = await lab(0, [...SWEEP, ...SCOPE_OF_PITCH, ...CORRECTED]);
+
+    expect(output).toMatch(/^gateway → ledger: POST \/transfers +✓/m);
+    expect(output).toMatch(/^gateway: fsync \/data\/payments\.db-wal +✓ +✓ +✓/m);
+  });
+});
+
+describe('other faults', () => {
+  // The sweep loses a response by closing the connection. Here the connection stays open, and the gateway times out.
+  it('make only the original gateway pay twice after a timeout', async () => {
+    const scenario = path.join(scratch, 'timeout.yml');
+    const step = { link: 'ledger', from: 'gateway', delay: '10m', on: 'response', for: '8s' };
+    writeFileSync(scenario, JSON.stringify({ name: 'timeout', steps: [step], claims: { needed: false } }));
+
+    expect(await lab(1, ['run', scenario, ...TARGET])).toMatch(DOUBLE_PAYMENT);
+    await lab(0, ['run', scenario, ...TARGET, ...CORRECTED]);
+  });
+
+  it.each(['service', 'link', 'start-up'])(
+    'of the kind %s do not harm the corrected gateway',
+    async (kind) => {
+      await lab(0, [...SWEEP, '--only', kind, ...CORRECTED]);
+    },
+  );
+});
