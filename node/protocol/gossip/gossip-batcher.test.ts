@@ -11,6 +11,32 @@ const OPTIONS = {
   pauseAfterFullBatchMs: 20,
 };
 
+describe('saturation', () => {
+  it('lasts through the lulls between bursts, and ends after the load has ended', () => {
+    const batcher = new GossipBatcher(OPTIONS);
+    for (let now = 0; now < 1_500; now += 250) {
+      batcher.enqueue(recordsOf(60), now);
+      batcher.takeDueBatch(now);
+    }
+
+    batcher.enqueue(recordsOf(1), 1_600);
+    batcher.takeDueBatch(1_600);
+    expect(batcher.pauseMs).toBe(0);
+    expect(batcher.isSaturated(1_600)).toBe(true);
+    expect(batcher.isSaturated(3_000)).toBe(false);
+  });
+
+  it('ends right after a single bulk write', () => {
+    const batcher = new GossipBatcher(OPTIONS);
+    batcher.addToWriteRate(10_000, 0);
+    for (let now = 0; now <= 250; now += 10) {
+      batcher.enqueue(recordsOf(1), now);
+      batcher.takeDueBatch(now);
+    }
+    expect(batcher.isSaturated(250)).toBe(false);
+  });
+});
+
 describe('the gap between two batches', () => {
   it('is none while the cluster writes little: every record leaves at once', () => {
     const rumors = new GossipBatcher(OPTIONS);

@@ -8,7 +8,7 @@
  */
 import type { SignedRecord } from '../state/record.ts';
 import { computeSendPauseMs } from './send-pause.ts';
-import { GOSSIP_RATE_WINDOW_MS, type GossipBatcherOptions } from './options.ts';
+import { GOSSIP_RATE_WINDOW_MS, SATURATION, type GossipBatcherOptions } from './options.ts';
 import { SlidingWindowCounter } from './sliding-window-counter.ts';
 import { RecordQueue } from './record-queue.ts';
 
@@ -27,6 +27,8 @@ export class GossipBatcher {
   readonly #recentClusterRecords = new SlidingWindowCounter(GOSSIP_RATE_WINDOW_MS);
   /** Counts the recent records that this node has queued for gossip. */
   readonly #recentLocalRecords = new SlidingWindowCounter(GOSSIP_RATE_WINDOW_MS);
+  /** Counts the recent pauses that have reached the upper limit. */
+  readonly #recentMaxPauses = new SlidingWindowCounter(SATURATION.windowMs);
   #lastBatchAt = Number.NEGATIVE_INFINITY;
   /** The pause between the latest batch and the next. */
   #pauseMs = 0;
@@ -52,9 +54,13 @@ export class GossipBatcher {
     return this.#pauseMs;
   }
 
-  /** Whether the cluster is so busy that the pause has reached its upper limit. */
-  get isAtMaxPause(): boolean {
-    return this.#pauseMs >= this.#options.maxPauseMs;
+  /**
+   * Returns whether the cluster is so busy that the pause is at its upper limit, or has repeatedly been there. The
+   * current pause alone is not enough: on a saturated machine, records arrive in bursts, and the pause drops in between.
+   */
+  isSaturated(now: number): boolean {
+    const isAtMaxPause = this.#pauseMs >= this.#options.maxPauseMs;
+    return isAtMaxPause || this.#recentMaxPauses.estimateCount(now) >= SATURATION.minMaxPauses;
   }
 
   /** Ends the current pause, so that the next batch is due at once. */
@@ -80,6 +86,7 @@ export class GossipBatcher {
     this.#pauseMs = isBatchFull
       ? this.#options.pauseAfterFullBatchMs
       : this.#computePauseMs(now, healthMultiplier);
+    if (this.#pauseMs >= this.#options.maxPauseMs) this.#recentMaxPauses.add(1, now);
     return { batch, timeUntilNextBatchMs: isBatchFull ? this.#pauseMs : null };
   }
 

@@ -402,7 +402,7 @@ export class Gossip {
     const ownRecords = batch.filter((record) => record.dot.author === self);
     // Every member responds to a request for receipts, which only a small cluster with spare capacity can afford.
     const isSmallCluster = !partialView.isLargeCluster() && partialView.countMembers() <= maxPushFanout;
-    const usesReceipts = ownRecords.length > 0 && isSmallCluster && !this.#batcher.isAtMaxPause;
+    const usesReceipts = ownRecords.length > 0 && isSmallCluster && !this.#batcher.isSaturated(step.now);
 
     const batchNumber = this.#acks.registerBatch(batch) ?? (usesReceipts ? this.#takeReceiptNumber() : null);
     const awaited = batchNumber === null ? null : { by: self, number: batchNumber };

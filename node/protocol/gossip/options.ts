@@ -40,7 +40,7 @@ export interface GossipOptions {
   readonly receiptIntervalMs: number;
   /**
    * While a busy cluster pauses between batches, at most one in this many batches requests receipts. The default is 5.
-   * A receipt for every batch would double the number of messages. At the longest pause, no batch requests receipts.
+   * A receipt for every batch would double the number of messages. A saturated cluster requests no receipts.
    */
   readonly batchesPerReceipt: number;
   readonly hedges: HedgeOptions;
@@ -162,6 +162,13 @@ export const GOSSIP_BATCHER_DEFAULTS: GossipBatcherOptions = {
  * from 150, and short enough to react to a burst.
  */
 export const GOSSIP_RATE_WINDOW_MS = 100;
+
+/**
+ * A cluster counts as saturated if this many pauses between batches have reached their upper limit within the window.
+ * A single bulk write causes at most four such pauses, because it leaves the measured rate after two windows of
+ * `GOSSIP_RATE_WINDOW_MS`.
+ */
+export const SATURATION = { minMaxPauses: 5, windowMs: 2_000 };
 
 // ── pushes.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
