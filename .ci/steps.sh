@@ -28,7 +28,8 @@ step browser default browser 'the control room works in a browser' \
 # test/ci/allowed-skips.test.ts keeps each --allow-skip equal to what its backend does not support.
 step gate-simulated default '' 'simulated nodes meet the exact time budgets' \
   'run_with_evidence gate-simulated --full --cluster simulated --seed "${SEED:-1}" --allow-skip \
-    p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation rollback ledger pairs'
+    p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation rollback ledger \
+    site-loss site-return pairs'
 step gate-quick default docker 'containers pass the four quick scenarios' \
   'npm run chaos -- --cluster containers ${SEED:+--seed "$SEED"}'
 

@@ -11,6 +11,7 @@ COPY client client
 COPY node node
 COPY ledger ledger
 # A new volume takes the owner of the directory it is mounted on.
-RUN install -d -o 1000 -g 1000 -m 0750 /ledger /ledger/north /ledger/south /ledger/operator
+RUN install -d -o 1000 -g 1000 -m 0750 /ledger /ledger/north /ledger/south /ledger/operator \
+    /ledger/north-successor /ledger/south-successor
 USER 1000:1000
 ENTRYPOINT ["node", "ledger/main.ts"]

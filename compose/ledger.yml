@@ -7,6 +7,10 @@
 #   docker compose -p aethel-ledger exec north-1 cat /ledger/north/token
 #
 # Each site has a volume with its key and its archive, and a token of the nodes that writes only its own keys.
+# If the north is lost for good, this takes it over on the other nodes, and starts its new process on port 8104:
+#
+#   docker compose -p aethel-ledger -f docker-compose.yml -f compose/ledger.yml up --detach north-3
+#
 # Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
 x-ledger: &ledger
   image: aethel/ledger:${AETHEL_TAG:-dev}
@@ -44,6 +48,17 @@ x-south: &south
     http://${COMPOSE_PROJECT_NAME}-node-5:8000
   volumes: ['south:/ledger/south']
 
+# The services of a takeover run only when they are named. They have their own volumes, because the site's are lost.
+x-takeover: &takeover
+  <<: *ledger
+  profiles: [takeover]
+  # A takeover that was refused must not be retried until some later failure lets it pass.
+  restart: 'no'
+
+x-successor: &successor
+  <<: *process
+  profiles: [takeover]
+
 services:
   # Makes the nodes' tokens at the first start.
   tokens:
@@ -54,6 +69,7 @@ services:
       - >-
         umask 077; add() { [ -s /ledger/$$1/lattice.token ] || aethel token add "$$@" > /ledger/$$1/lattice.token; };
         add north read:ledger/ write:ledger/north/; add south read:ledger/ write:ledger/south/;
+        add north-successor read:ledger/ write:ledger/north/; add south-successor read:ledger/ write:ledger/south/;
         add operator read:ledger/
     environment: &tokens
       AETHEL_API_TOKENS_FILE: /run/aethel/api.tokens
@@ -64,7 +80,12 @@ services:
       disable: true
     restart: 'no'
     volumes:
-      ['cluster-key:/run/aethel', 'north:/ledger/north', 'south:/ledger/south', 'operator:/ledger/operator']
+      - cluster-key:/run/aethel
+      - north:/ledger/north
+      - south:/ledger/south
+      - north-successor:/ledger/north-successor
+      - south-successor:/ledger/south-successor
+      - operator:/ledger/operator
 
   node:
     environment: *tokens
@@ -90,7 +111,12 @@ services:
       node:
         condition: service_started
     restart: 'no'
-    volumes: ['north:/ledger/north', 'south:/ledger/south', 'operator:/ledger/operator']
+    volumes:
+      - north:/ledger/north
+      - south:/ledger/south
+      - north-successor:/ledger/north-successor
+      - south-successor:/ledger/south-successor
+      - operator:/ledger/operator
 
   north-1:
     <<: *north
@@ -105,7 +131,53 @@ services:
     <<: *south
     ports: ['127.0.0.1:${LEDGER_SOUTH_2_PORT:-8103}:8100']
 
+  take-over-north:
+    <<: *takeover
+    command: >-
+      take-over --yes --no-serve --dir /ledger/operator --site north --site-dir /ledger/north-successor
+      --lattice-token-file /ledger/north-successor/lattice.token
+      --other-sites http://south-1:8100 http://south-2:8100
+      --nodes http://${COMPOSE_PROJECT_NAME}-node-3:8000 http://${COMPOSE_PROJECT_NAME}-node-4:8000
+      http://${COMPOSE_PROJECT_NAME}-node-5:8000
+    volumes: ['operator:/ledger/operator:ro', 'north-successor:/ledger/north-successor']
+  north-3:
+    <<: *successor
+    command: >-
+      serve --dir /ledger/north-successor --site north --host 0.0.0.0
+      --lattice-token-file /ledger/north-successor/lattice.token
+      --nodes http://${COMPOSE_PROJECT_NAME}-node-3:8000 http://${COMPOSE_PROJECT_NAME}-node-4:8000
+      http://${COMPOSE_PROJECT_NAME}-node-5:8000
+    depends_on:
+      take-over-north:
+        condition: service_completed_successfully
+    volumes: ['north-successor:/ledger/north-successor']
+    ports: ['127.0.0.1:${LEDGER_NORTH_3_PORT:-8104}:8100']
+
+  take-over-south:
+    <<: *takeover
+    command: >-
+      take-over --yes --no-serve --dir /ledger/operator --site south --site-dir /ledger/south-successor
+      --lattice-token-file /ledger/south-successor/lattice.token
+      --other-sites http://north-1:8100 http://north-2:8100
+      --nodes http://${COMPOSE_PROJECT_NAME}-node-1:8000 http://${COMPOSE_PROJECT_NAME}-node-2:8000
+      http://${COMPOSE_PROJECT_NAME}-node-5:8000
+    volumes: ['operator:/ledger/operator:ro', 'south-successor:/ledger/south-successor']
+  south-3:
+    <<: *successor
+    command: >-
+      serve --dir /ledger/south-successor --site south --host 0.0.0.0
+      --lattice-token-file /ledger/south-successor/lattice.token
+      --nodes http://${COMPOSE_PROJECT_NAME}-node-1:8000 http://${COMPOSE_PROJECT_NAME}-node-2:8000
+      http://${COMPOSE_PROJECT_NAME}-node-5:8000
+    depends_on:
+      take-over-south:
+        condition: service_completed_successfully
+    volumes: ['south-successor:/ledger/south-successor']
+    ports: ['127.0.0.1:${LEDGER_SOUTH_3_PORT:-8105}:8100']
+
 volumes:
   north:
   south:
+  north-successor:
+  south-successor:
   operator:

@@ -22,6 +22,11 @@ export type LatticeStep =
   | FreezeLedgerStep
   | ShiftLedgerClockStep
   | FillLedgerDiskStep
+  | LoseSiteStep
+  | DestroySiteStep
+  | PayAtOldSiteStep
+  | TakeOverSiteStep
+  | AwaitOldSiteStep
   | SwarmStep;
 
 interface ScaleStep {
@@ -161,6 +166,30 @@ interface ShiftLedgerClockStep {
 
 interface FillLedgerDiskStep {
   readonly 'fill-ledger-disk': NodeSelector;
+}
+
+interface LoseSiteStep {
+  readonly 'lose-site': NodeSelector;
+}
+
+interface DestroySiteStep {
+  readonly 'destroy-site': NodeSelector;
+}
+
+interface PayAtOldSiteStep {
+  readonly 'pay-at-old-site': NodeSelector;
+}
+
+interface TakeOverSiteStep {
+  readonly 'take-over-site': NodeSelector;
+  /**
+   * the step after which the command is killed once, and then repeated
+   */
+  readonly interruptAfter?: 'check' | 'witnesses' | 'sites' | 'recovery';
+}
+
+interface AwaitOldSiteStep {
+  readonly 'await-old-site': NodeSelector;
 }
 
 interface SwarmStep {

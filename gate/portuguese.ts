@@ -108,8 +108,14 @@ export const TRANSLATIONS: Translations = {
     'nenhum pagamento é aceito após seu prazo, e nenhum expira antes dele',
   'a site settles payments while one of its processes reaches a quorum, and none stays pending':
     'um site liquida pagamentos enquanto um de seus processos alcança um quórum, e nenhum fica pendente',
+  'a lost site pays again soon after one command, and the old site stops if it returns':
+    'um site perdido volta a liquidar logo após um único comando, e o site antigo para se retornar',
 
   // The descriptions of the scenarios.
+  'cuts off a site of the ledger and destroys it: one command takes it over, and lists the lost payments':
+    'isola um site do livro-razão e o destrói: um único comando o assume e lista os pagamentos perdidos',
+  'takes over a site of the ledger that is only cut off: the old site stops when it returns':
+    'assume um site do livro-razão que está apenas isolado: o site antigo para quando retorna',
   'keeps the machine at a load average of 40 for a minute: all nodes converge afterwards':
     'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
   'moves the clock of one node two minutes ahead: the node gains no priority and loses no write':
@@ -216,5 +222,6 @@ export const TRANSLATIONS: Translations = {
   'killed → noticed by all other nodes': 'derrubado → percebido por todos os outros nós',
   'restarted → accepts requests': 'reiniciado → aceita requisições',
   'longest pause at {site}: {failure}': 'maior pausa em {site}: {failure}',
+  'take-over of {site} → first settled payment': 'comando para assumir {site} → primeiro pagamento liquidado',
   'a node': 'um nó',
 };

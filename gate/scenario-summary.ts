@@ -6,11 +6,14 @@
  *   a fault breaks that transport, and returns afterwards. Leaving P2P is called a flip.
  * - The nodes' Merkle roots became equal, which means that the nodes have the same data.
  *
+ * After a site-loss drill of the ledger, the line begins with the recovery time and the number of lost payments.
+ *
  * The times come from the run's history. If something happened several times, the line shows the slowest case.
  */
 import { LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../node/protocol/events.ts';
+import { describeDrill, DrillTracker } from './ledger/drill-tracker.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import { Reachability } from './reachability.ts';
 import type { ConnectivityPeriod } from './reachability.ts';
@@ -37,6 +40,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
   readonly #nodes: readonly string[];
   /** Derives from the history which mode each node should have at each time, and which mode it reported. */
   readonly #reachability: Reachability;
+  readonly #drillTracker = new DrillTracker();
   readonly #healTimes: number[] = [];
   readonly #equalRootsTimes: number[] = [];
   #lastOperationAt = 0;
@@ -49,6 +53,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
   /** Takes the next entry of the history. */
   add(op: Op): void {
     this.#reachability.add(op);
+    this.#drillTracker.add(op);
     this.#lastOperationAt = Math.max(this.#lastOperationAt, op.time);
 
     // The mark `healed` means that all faults are healed. The mark `converged` and the event `rootsMet` both mean that
@@ -65,8 +70,11 @@ export class LatticeSummarizer implements ScenarioSummarizer {
 
     const modeSummary = this.#summarizeModes(expectedFlips);
     const rootSummary = this.#summarizeRoots(from);
+    const drill = this.#drillTracker.result;
+    const drillText =
+      drill !== null && from <= drill.lostAt && drill.lostAt <= to ? `${describeDrill(drill)}; ` : '';
     return {
-      text: `${modeSummary.text}; ${rootSummary.text}`,
+      text: `${drillText}${modeSummary.text}; ${rootSummary.text}`,
       isAsExpected: modeSummary.isAsExpected && rootSummary.isAsExpected,
     };
   }

@@ -24,21 +24,21 @@ export interface ArchiveImporterDependencies {
 
 export class ArchiveImporter {
   readonly #dependencies: ArchiveImporterDependencies;
-  readonly #archiveDirectory: string;
+  readonly #archiveDirectories: readonly string[];
   #lastLoggedError = '';
   /** Identifies the start position and the files of the last complete import, so that this import is not repeated. */
   #lastImportKey = '';
 
-  constructor(dependencies: ArchiveImporterDependencies, archiveDirectory: string) {
+  constructor(dependencies: ArchiveImporterDependencies, archiveDirectories: readonly string[]) {
     this.#dependencies = dependencies;
-    this.#archiveDirectory = archiveDirectory;
+    this.#archiveDirectories = archiveDirectories;
   }
 
   /** Returns why a recovery after the last entry of this state could lose archived entries, or null if it is safe. */
   findRecoveryProblem(state: SiteState): string | null {
     const { signer } = this.#dependencies;
     try {
-      const [nextEntry] = readArchivedContinuation(signer, this.#archiveDirectory, getNextPosition(state));
+      const [nextEntry] = readArchivedContinuation(signer, this.#archiveDirectories, getNextPosition(state));
       if (nextEntry === undefined) return null;
       return (
         `the archive has entries after entry ${state.head.sequence}, which the recovery would discard. ` +
@@ -73,7 +73,7 @@ export class ArchiveImporter {
       : nextPosition;
 
     try {
-      const fileNames = existsSync(this.#archiveDirectory) ? readdirSync(this.#archiveDirectory) : [];
+      const fileNames = this.#archiveDirectories.map((path) => (existsSync(path) ? readdirSync(path) : []));
       const importKey = JSON.stringify([startPosition, fileNames]);
       if (importKey === this.#lastImportKey) return;
 
@@ -111,7 +111,7 @@ export class ArchiveImporter {
     let page: Entry[] = [];
     let count = 0;
 
-    for (const entry of readArchivedContinuation(signer, this.#archiveDirectory, position)) {
+    for (const entry of readArchivedContinuation(signer, this.#archiveDirectories, position)) {
       count += 1;
       page.push(entry);
       if (page.length >= ENTRIES_PER_PAGE) {

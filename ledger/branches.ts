@@ -75,23 +75,21 @@ export class BranchFilter {
 }
 
 /**
- * Yields the archived entries that continue a chain from the given position without a gap. If the directory does not
- * exist, nothing is yielded.
+ * Yields the archived entries that continue a chain from the given position without a gap. Directories that do not
+ * exist are skipped.
  *
  * @throws If a file is damaged.
  */
 export function* readArchivedContinuation(
   signer: LedgerSigner,
-  directory: string,
+  directories: readonly string[],
   position: ChainPosition,
 ): Generator<Entry> {
-  if (!existsSync(directory)) return;
-
   // A file that begins before `minFirstSequence` cannot be long enough to contain the first wanted entry.
   const { site } = position;
   const maxEntriesPerFile = Math.ceil(signer.genesis.checkpoint_every / MIN_ENTRY_WEIGHT);
   const minFirstSequence = position.sequence - maxEntriesPerFile;
-  const readLines = () => readArchivedLines([directory], site, minFirstSequence);
+  const readLines = () => readArchivedLines(directories.filter(existsSync), site, minFirstSequence);
   const branchFilter = new BranchFilter(signer, site, readLines());
 
   let nextSequence = position.sequence;

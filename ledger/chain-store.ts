@@ -27,8 +27,10 @@ import { z } from 'zod';
 import { LatticeError, type Json, type LatticeClient } from '../client/index.ts';
 import { Backlog } from './backlog.ts';
 import { Book, type RetainedEntry } from './core/book.ts';
-import { BLANK_REGISTER, type RegisterCall, type RegisterReading, type Register } from './core/proposer.ts';
-import { isRecoveryEntry, SealedEntry, type Entry } from './core/schema.ts';
+import { BLANK_REGISTER, FINAL_BALLOT } from './core/proposer.ts';
+import type { RegisterCall, RegisterReading, Register } from './core/proposer.ts';
+import { SealedEntry, type Entry, type Operation } from './core/schema.ts';
+import { formatRegisterName } from './core/site.ts';
 import { getOldestRetainedSequence, getQuorumSize, type SiteState } from './core/state.ts';
 import { tryParseJson, type LedgerSigner, type SignedStatement } from './signer.ts';
 import type { NodeClients } from './node-clients.ts';
@@ -43,6 +45,8 @@ export const ENTRIES_PER_PAGE = 50;
  */
 const CHECKPOINT_PART_CHARACTERS = 30_000;
 const MAX_DELETES_PER_BATCH = 500;
+/** A write that closes a register fails if a process has written the register since it was read. */
+const MAX_CLOSE_ATTEMPTS = 50;
 const HTTP_PRECONDITION_FAILED = 412;
 
 /** A Paxos ballot number. Both of its parts have a fixed width, so ballots can be compared as strings. */
@@ -78,6 +82,9 @@ interface StoredCheckpoint {
   /** The signed checkpoint as JSON. If a part is missing, this text is not valid JSON. */
   readonly text: string;
 }
+
+/** A verified entry without its parsed operations, which would double the memory. */
+type CompactEntry = Omit<Entry, 'operations'>;
 
 /** A section of a chain, as one node has it. */
 export interface ChainPage {
@@ -152,6 +159,49 @@ export class ChainStore {
     return { register: this.#mergeRegisters(currentRegisters), version, isVote: false, incarnation, isLost };
   }
 
+  /**
+   * Makes a witness promise `FINAL_BALLOT`, so that it votes on no further entry of this epoch. The register keeps its
+   * accepted entry.
+   */
+  async closeRegister(epoch: number, witness: string): Promise<void> {
+    const call = { type: 'call', acceptor: formatRegisterName(epoch, witness) } as const;
+    let reading = await this.accessRegister({ ...call, write: null });
+
+    for (let attempt = 0; attempt < MAX_CLOSE_ATTEMPTS; attempt += 1) {
+      const register = { ...reading.register, promised: FINAL_BALLOT };
+      const write = { register, version: reading.version, incarnation: reading.incarnation ?? '' };
+      reading = await this.accessRegister({ ...call, write });
+      if (reading.isVote) return;
+    }
+    throw new LatticeError(`A process of the site keeps writing to the witness ${witness}.`, 0);
+  }
+
+  /** Returns whether `closeRegister` has closed a register of this state's epoch. */
+  async hasClosedRegister({ epoch }: SiteState): Promise<boolean> {
+    const registers = await this.#readRegisterCopies(epoch);
+    return registers.some(({ promised }) => promised === FINAL_BALLOT);
+  }
+
+  /**
+   * Finds an entry that continues our chain, and that a witness has accepted. Payers may have receipts for such an
+   * entry although it was never published.
+   *
+   * @returns The entry with the highest ballot, as Paxos would choose it, or null if there is none.
+   */
+  async findUnpublishedEntry({ epoch, head, key }: SiteState): Promise<Entry | null> {
+    const registers = await this.#readRegisterCopies(epoch);
+    const continuingRegisters = registers.filter((register) => {
+      const entry = this.#signer.verifyEntry(register.entry, this.#ownSite);
+      return entry?.previous === head.hash && entry.key === key;
+    });
+    return this.#mergeRegisters(continuingRegisters).accepted?.entry ?? null;
+  }
+
+  /** Checks that the node would accept writes of our site's keys. The write has a condition that never holds. */
+  async checkWriteAccess(client: LatticeClient): Promise<void> {
+    await compareAndSwap(client, this.#toKey(this.#ownSite, 'never-written'), '', '*');
+  }
+
   /** Stores a final entry of our chain on at least `minCopies` nodes. `sealed` is the signed form of the entry. */
   publish({ sequence, sealed }: RetainedEntry, minCopies: number): Promise<void> {
     return this.#nodes.sendToAnyNode((client) =>
@@ -159,7 +209,10 @@ export class ChainStore {
     );
   }
 
-  /** Stores final entries that only an archive has. They bypass the ring, because they may far exceed its size. */
+  /**
+   * Stores final entries that only an archive or a register has. They bypass the ring, because they may far exceed its
+   * size.
+   */
   async publishArchived(entries: readonly RetainedEntry[], minCopies: number): Promise<void> {
     for (const { sequence, sealed } of entries) {
       await this.#nodes.put(this.#toEntryKey(this.#ownSite, sequence), sealed, minCopies);
@@ -215,19 +268,34 @@ export class ChainStore {
 
     // Our own book also needs the recent entries before the checkpoint, in order to recognise repeated transfers.
     const { head } = book.state;
+    const oldestSequence = getOldestRetainedSequence(book.state);
     const isAfterCheckpoint = (sequence: number): boolean => sequence > head.sequence;
-    let nextSequence = getOldestRetainedSequence(book.state);
+    const candidatesByHash = new Map<string, CompactEntry>();
+    let nextSequence = oldestSequence;
     while (nextSequence <= head.sequence) {
       const page = await this.readPage(client, site, nextSequence, isAfterCheckpoint);
-      const addedCount = addConsecutiveEntries(book, page.entries, nextSequence);
-      if (addedCount === 0) break;
-      nextSequence += addedCount;
+      if (page.entries[0]?.sequence !== nextSequence) return nextSequence;
+
+      for (const { operations: _operations, ...entry } of page.entries) {
+        candidatesByHash.set(entry.hash, entry);
+        if (entry.sequence === nextSequence) nextSequence += 1;
+      }
     }
 
-    // The restored entries must end with the hash that the checkpoint names. The checkpoint's signature covers that
-    // hash, and through the hash chain all earlier entries.
-    const isComplete = book.entries.at(-1)?.hash === head.hash;
-    return isComplete ? book : Math.min(nextSequence, head.sequence);
+    // The checkpoint's signature covers the hash of its last entry, and through the hash chain all earlier entries.
+    // Following that chain backwards leaves out forged entries, and the entries that a recovery has abandoned.
+    const newestFirst: CompactEntry[] = [];
+    for (let sequence = head.sequence; sequence >= oldestSequence; sequence -= 1) {
+      const entry = candidatesByHash.get(newestFirst.at(-1)?.previous ?? head.hash);
+      if (entry === undefined) return sequence;
+      newestFirst.push(entry);
+    }
+
+    for (const entry of newestFirst.toReversed()) {
+      const operations = entry.sealed.operations.map((text) => JSON.parse(text) as Operation);
+      book.retainEntry({ ...entry, operations });
+    }
+    return book;
   }
 
   /**
@@ -305,10 +373,20 @@ export class ChainStore {
       // Anybody can sign an entry with some key. Another entry therefore counts only if it is signed with the site's
       // key, or if it carries the operator's order to recover the site.
       return otherEntries.some(
-        (other) => other.hash !== entry.hash && (other.key === state.key || isRecoveryEntry(other)),
+        (other) => other.hash !== entry.hash && (other.key === state.key || isLaterRecovery(other, state)),
       );
     });
     return { lost, contested };
+  }
+
+  /** Reads the registers of all witnesses from every node. Replication gives each node copies of them. */
+  async #readRegisterCopies(epoch: number): Promise<readonly StoredRegister[]> {
+    const prefix = this.#toKey(this.#ownSite, `register/${epoch}/`);
+    const slotsPerNode = await Promise.all(
+      this.#nodes.clients.map((client) => readSlots(client, { prefix })),
+    );
+    const values = slotsPerNode.flat().flatMap((slot) => slot.values);
+    return values.flatMap((value) => StoredRegister.safeParse(value).data ?? []);
   }
 
   /**
@@ -384,12 +462,16 @@ export class ChainStore {
       start: this.#toEntryKey(site, firstSequence),
     })) {
       const keySuffix = key.slice(prefix.length);
-      if (keySuffix === 'checkpoint' && typeof value === 'string') checkpointName = value;
+      const concurrentValues = [value, ...siblings.map((sibling) => sibling.value)];
+      // A site that was taken over may have written an outdated name concurrently.
+      const names =
+        keySuffix === 'checkpoint' ? concurrentValues.filter((name) => typeof name === 'string') : [];
+      checkpointName = names.toSorted().at(-1) ?? checkpointName;
 
       const isSequenceNumber = /^\d{12}$/.test(keySuffix);
       if (!isSequenceNumber) continue;
 
-      values.set(Number(keySuffix), [value, ...siblings.map((sibling) => sibling.value)]);
+      values.set(Number(keySuffix), concurrentValues);
       if (values.size === ENTRIES_PER_PAGE) break;
     }
     return { values, checkpointName };
@@ -485,31 +567,31 @@ export class ChainStore {
 /**
  * Returns whether the page shows a gap after this state. Call this function after applying the page's entries to the
  * state. There is a gap if the page has an entry beyond the next one, or if it has no entries but names a newer
- * checkpoint.
+ * checkpoint. A checkpoint of a later epoch always counts, because the state may then be on an abandoned branch.
  */
-export function isNextEntryMissing(state: SiteState, { entries, checkpointName }: ChainPage): boolean {
+export function isNextEntryMissing(state: SiteState, page: ChainPage): boolean {
+  const { entries } = page;
   const nextSequence = state.head.sequence + 1;
   if (entries.some(({ sequence }) => sequence > nextSequence)) return true;
-  return entries.length === 0 && checkpointName > getCheckpointName(state);
+  if (getCheckpointEpoch(page) > state.epoch) return true;
+  return entries.length === 0 && hasNewerCheckpoint(state, page);
 }
 
-/**
- * Appends entries to the book's list, starting at `firstSequence`. An entry is skipped unless it continues the hash
- * chain.
- *
- * @returns The number of added entries.
- */
-function addConsecutiveEntries(book: Book, entries: readonly Entry[], firstSequence: number): number {
-  let addedCount = 0;
-  for (const entry of entries) {
-    const lastEntry = book.entries.at(-1);
-    const followsLastEntry = lastEntry === undefined || entry.previous === lastEntry.hash;
-    if (entry.sequence !== firstSequence + addedCount || !followsLastEntry) continue;
+/** Returns whether the page names a checkpoint that is newer than this state. */
+export function hasNewerCheckpoint(state: SiteState, { checkpointName }: ChainPage): boolean {
+  return checkpointName > getCheckpointName(state);
+}
 
-    book.retainEntry(entry);
-    addedCount += 1;
-  }
-  return addedCount;
+/** Returns the epoch of the checkpoint that the page names, or 0 if it names none. */
+export function getCheckpointEpoch({ checkpointName }: ChainPage): number {
+  return Number(checkpointName.split('/', 1)[0]);
+}
+
+/** Returns whether the entry has an order that recovers the site from this state's epoch or from a later one. */
+function isLaterRecovery({ operations: [operation] }: Entry, state: SiteState): boolean {
+  return (
+    operation?.type === 'order' && operation.order.type === 'recover' && operation.order.number > state.epoch
+  );
 }
 
 function getCheckpointName({ epoch, head }: SiteState): string {

@@ -4,15 +4,20 @@
  * - `genesis.json`, the signed definition of the ledger, with its sites and its opening balances.
  * - `token`, the bearer token of the ledger's HTTP API.
  * - Private keys, in files named `*.key`.
+ * - `archive`, the default directory for the site's older entries.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { Genesis } from './core/schema.ts';
 import { tryParseJson, LedgerSigner, derivePublicKey } from './signer.ts';
 
 const MIN_TOKEN_LENGTH = 16;
+/** The key that `take-over` has created. Its fixed name lets a repetition of the command find it. */
+const SUCCESSOR_KEY_FILE = 'successor.key';
+/** This empty file records that `take-over` has finished, so that the successor's key must never be assigned again. */
+const TAKEOVER_DONE_FILE = 'taken-over';
 
 export class ConfigDirectory {
   readonly path: string;
@@ -20,6 +25,10 @@ export class ConfigDirectory {
 
   constructor(path: string) {
     this.path = path;
+  }
+
+  get archivePath(): string {
+    return join(this.path, 'archive');
   }
 
   /**
@@ -74,21 +83,53 @@ export class ConfigDirectory {
   }
 
   /** Saves a private key, by default a new key, and returns its public key. */
-  writeKey(privateKey = generatePrivateKey()): string {
+  writeKey(privateKey = generatePrivateKey(), fileName?: string): string {
     const publicKey = derivePublicKey(privateKey);
-    // The file is named after the first four bytes of the public key.
+    // By default, the file is named after the first four bytes of the public key.
     const baseName = Buffer.from(publicKey, 'base64url').toString('hex', 0, 4);
-    this.write(`${baseName}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
+    this.write(fileName ?? `${baseName}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
     return publicKey;
   }
 
+  /** Returns the public key of the key that `prepareSuccessor` has created, or null if there is none. */
+  findSuccessorKey(): string | null {
+    const privateKey = tryReadPrivateKey(join(this.path, SUCCESSOR_KEY_FILE));
+    return privateKey === null ? null : derivePublicKey(privateKey);
+  }
+
+  /** Makes this the directory of a process that takes over a lost site. Returns the public key of that process. */
+  prepareSuccessor({ genesisJson, token }: { readonly genesisJson: string; readonly token: string }): string {
+    this.write('genesis.json', genesisJson, 0o644);
+    this.write('token', `${token}\n`, 0o600);
+    return this.findSuccessorKey() ?? this.writeKey(generatePrivateKey(), SUCCESSOR_KEY_FILE);
+  }
+
+  /** Returns whether no site has signed with a key of this directory. */
+  isUnusedBySite(): boolean {
+    const isSignOfUse = (fileName: string): boolean =>
+      fileName === TAKEOVER_DONE_FILE || (fileName.endsWith('.key') && fileName !== SUCCESSOR_KEY_FILE);
+    return !this.#listFiles().some(isSignOfUse);
+  }
+
+  markUsedBySite(): void {
+    this.write(TAKEOVER_DONE_FILE, '', 0o644);
+  }
+
+  /** Creates or replaces a file. After an interruption, the file is either complete or unchanged. */
   write(fileName: string, content: string | Buffer, mode: number): void {
     mkdirSync(this.path, { recursive: true });
-    writeFileSync(join(this.path, fileName), content, { mode, flush: true });
+    const path = join(this.path, fileName);
+    const temporaryPath = `${path}.${process.pid}.part`;
+    writeFileSync(temporaryPath, content, { mode, flush: true });
+    renameSync(temporaryPath, path);
+  }
+
+  #listFiles(): readonly string[] {
+    return existsSync(this.path) ? readdirSync(this.path) : [];
   }
 
   #loadPrivateKeys(): void {
-    const keyFileNames = readdirSync(this.path).filter((fileName) => fileName.endsWith('.key'));
+    const keyFileNames = this.#listFiles().filter((fileName) => fileName.endsWith('.key'));
     for (const fileName of keyFileNames) {
       const privateKey = tryReadPrivateKey(join(this.path, fileName));
       if (privateKey !== null) this.#privateKeysByPublicKey.set(derivePublicKey(privateKey), privateKey);

@@ -1,7 +1,7 @@
 /**
  * The command line of the ledger (`npm run ledger -- COMMAND`), a sample payment system that stores its data on our
  * key-value nodes, the "lattice". The commands create a ledger, run a process of one of its sites, send the operator's
- * signed commands (*orders*) to a site, and audit the ledger offline.
+ * signed commands (*orders*) to a site, take over a lost site, and audit the ledger offline.
  *
  * Each *site* records its payments in a hash chain of entries, on which a few nodes, its *witnesses*, vote. The
  * *genesis* is the document that defines the sites and the opening balances. Amounts are in centavos (Brazilian cents).
@@ -9,32 +9,36 @@
  * This is the main file of the folder. Read ./README.md next, then ./server.ts for the HTTP API, and ./service.ts for
  * how a process connects the logic in ./core/ with the nodes.
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises';
 import { program, type Command } from 'commander';
 import winston from 'winston';
 import { z } from 'zod';
-import { createProxyFetch, isProxyLoginError } from '../node/system/network/proxy-fetch.ts';
+import { createProxyFetch } from '../node/system/network/proxy-fetch.ts';
 import { createLedgerServer } from './server.ts';
-import { readArchivedLines } from './archive.ts';
+import { formatEntryLine, readArchivedLines } from './archive.ts';
 import { auditLedger, type AuditResult } from './audit.ts';
-import { parseDeadlineMs, parseDecidingSite, type Entry } from './core/schema.ts';
+import { parseDeadlineMs, parseDecidingSite, parseEntryHeader, type Entry } from './core/schema.ts';
 import { ConfigDirectory, generatePrivateKey } from './config-directory.ts';
 import { tryParseJson, LedgerSigner, derivePublicKey, type ProvenDecision } from './signer.ts';
-import { fetchIdentity, NodeClients, type NodeIdentity } from './node-clients.ts';
+import { checkReceipts, describeCheckedReceipts, type CheckedReceipt } from './lost-payments.ts';
+import { fetchIdentity, NodeClients, toWitnessFields, type NodeIdentity } from './node-clients.ts';
+import { describeInvalidReceipt, verifyReceiptsInText } from './receipt-files.ts';
 import { Service } from './service.ts';
+import { SiteClient } from './site-client.ts';
+import { planTakeover } from './takeover-plan.ts';
+import { Takeover } from './takeover.ts';
 
 /** `usage` is also the exit code for any other error, and for an audit that cannot reach a verdict. */
-const EXIT_CODES = { violation: 1, usage: 2 } as const;
+const EXIT_CODES = { violation: 1, usage: 2, interrupted: 130 } as const;
 /** How often `init` tries to reach a node. Docker Compose starts `init` and the nodes together, so `init` must wait. */
 const MAX_NODE_ATTEMPTS = 60;
 const NODE_RETRY_DELAY_MS = 1_000;
-const ORDER_REQUEST_TIMEOUT_MS = 40_000;
 const AUDIT_PROGRESS_INTERVAL_MS = 5_000;
 const OPERATOR_DIRECTORY_NAME = 'operator';
 
@@ -67,31 +71,31 @@ interface OrderOptions extends CommonOptions {
   readonly witnesses?: readonly string[];
 }
 
-type JsonObject = Record<string, unknown>;
-
-/** The part of the response to `GET /sites` that an order needs. */
-const SitesResponse = z.object({
-  site: z.string(),
-  sites: z.array(
-    z.looseObject({
-      name: z.string(),
-      sequence: z.int(),
-      hash: z.string(),
-      // The number of orders that the site has carried out.
-      orders: z.int(),
-      public_key: z.string(),
-    }),
-  ),
-});
+interface TakeoverFlags extends Omit<ServeOptions, 'archive'> {
+  readonly siteDir: string;
+  readonly otherSites: readonly string[];
+  readonly archives: readonly string[];
+  readonly receipts: readonly string[];
+  readonly yes?: true;
+  readonly force?: true;
+  /** This is false with the flag `--no-serve`. */
+  readonly serve: boolean;
+}
 
 // The file name `-` stands for standard input. That input is read here, asynchronously, because a synchronous read of a
 // pipe can fail with EAGAIN.
 const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
 
-// Several commands share these flags. Each constant holds a flag and its help text.
 /** All requests share one `fetch`, so that they all pause after a proxy has refused the login. */
 let sharedProxyFetch: typeof fetch | undefined;
 
+// Several commands share these flags. Each constant holds a flag and its help text.
+const HOST_FLAG = ['--host <address>', 'the address to listen on', '127.0.0.1'] as const;
+const PORT_FLAG = ['--port <port>', 'the port to listen on; 0 picks a free port', '8100'] as const;
+const RECEIPTS_FLAG = [
+  '--receipts <paths...>',
+  "the payers' receipts: files with API responses (one, or one on each line), or directories of such files",
+] as const;
 const TOKEN_FILE_FLAG = [
   '--lattice-token-file <file>',
   'the file that contains the API token for the nodes',
@@ -110,8 +114,8 @@ program
   .name('npm run ledger --')
   .addHelpText(
     'afterAll',
-    '\nExit codes:\n  0  success\n  1  the audit found a violation, or a receipt is invalid\n' +
-      '  2  wrong usage, an error, or an audit that needs a newer export',
+    '\nExit codes:\n  0  success\n  1  the audit found a violation, a receipt is invalid, or `lost` found a payment\n' +
+      '  2  wrong usage, an error, or a result that needs a newer export or more archives',
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.usage));
 
@@ -142,9 +146,33 @@ addCommand('serve', 'runs one process of a site', "the site's directory")
   .requiredOption('--nodes <urls...>', 'the URLs of the nodes that vote on the payments of the site')
   .option(...TOKEN_FILE_FLAG)
   .option('--archive <directory>', 'where to store older entries (default: the directory "archive" in --dir)')
-  .option('--host <address>', 'the address to listen on', '127.0.0.1')
-  .option('--port <port>', 'the port to listen on; 0 picks a free port', '8100')
+  .option(...HOST_FLAG)
+  .option(...PORT_FLAG)
   .action(serve);
+
+addCommand(
+  'take-over',
+  'takes over a site that is lost for good, and runs its new process; may be repeated after an interruption',
+  "the operator's directory",
+)
+  .requiredOption('--site <name>', 'the lost site')
+  .requiredOption('--site-dir <directory>', "a new directory for the site's new key and archive")
+  .requiredOption('--nodes <urls...>', "3 to 7 running nodes, which become the site's witnesses")
+  .option('--other-sites <urls...>', 'the URL of a running process of each other site', [])
+  .option(TOKEN_FILE_FLAG[0], `${TOKEN_FILE_FLAG[1]}; the token must be allowed to write the site's keys`)
+  .option('--archives <directories...>', "surviving copies of the site's archive", [])
+  .option(...RECEIPTS_FLAG, [])
+  .option('--yes', 'declares the site lost, which cannot be undone; without it, the command only checks')
+  .option('--force', "continues although the site's witnesses are running, or another takeover has begun")
+  .option('--no-serve', 'exits after the takeover; then start the processes with `serve --dir SITE_DIR`')
+  .option(...HOST_FLAG)
+  .option(...PORT_FLAG)
+  .action(takeOverSite);
+
+addCommand('lost', 'lists the settled payments that a takeover has lost')
+  .argument('<sources...>', "the site's export file (from GET /export), and its archive directories")
+  .requiredOption(...RECEIPTS_FLAG)
+  .action(printLostPayments);
 
 addCommand(
   'keygen',
@@ -188,7 +216,7 @@ addOrderCommand('configure', 'replaces the key or the witnesses of the site')
 
 addOrderCommand(
   'recover',
-  'continues a lost site on new witness nodes; first shut down its old processes permanently',
+  'continues a site whose witnesses have lost their votes; for a site that is lost as a whole, use take-over',
 )
   .requiredOption('--after <hash>', 'the hash of the last entry to keep, as shown by GET /sites')
   .requiredOption(...KEY_FLAG)
@@ -311,36 +339,183 @@ function parseAccount(argument: string, siteCount: number) {
 }
 
 async function serve(options: ServeOptions): Promise<void> {
-  // If the parent process has an IPC channel to this process, `disconnect` reports that the parent has died.
-  for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => process.exit(0));
-  // The parent may have died before the listener was added. `process.send` exists only if there was an IPC channel.
-  const hasParentDied = process.send !== undefined && !process.connected;
-  if (hasParentDied) return;
-
-  const { dir, site, host, port, archive: archiveDirectory = join(dir, 'archive') } = options;
-  const directory = new ConfigDirectory(dir);
-  const { format } = winston;
-  const logger = winston.createLogger({
-    format: format.combine(format.timestamp(), format.json()),
-    transports: new winston.transports.Console(),
-  });
-  const nodes = new NodeClients({
-    urls: options.nodes,
-    token: readNodeToken(options),
-    fetch: getProxyFetch(),
-  });
+  exitWhenStopped();
+  const directory = new ConfigDirectory(options.dir);
+  const { site, archive: archiveDirectory = directory.archivePath } = options;
+  const logger = createLogger();
+  const nodes = new NodeClients(getNodeOptions(options));
   const signer = directory.loadSigner();
   const service = new Service({ signer, nodes, directory, logger }, { site, archiveDirectory });
 
-  const server = createLedgerServer(service, directory.readToken(), (error) => {
+  await listen(service, directory.readToken(), logger, options);
+  await service.run();
+}
+
+/** Checks the preconditions, takes the site over, lists the lost payments, and goes on as a process of the site. */
+async function takeOverSite(flags: TakeoverFlags): Promise<void> {
+  const { site, siteDir, archives: survivingArchives } = flags;
+  const operatorDirectory = new ConfigDirectory(flags.dir);
+  const signer = operatorDirectory.loadSigner();
+  const operatorKey = requireOperatorKey(operatorDirectory, signer);
+  const token = operatorDirectory.readToken();
+  for (const archive of survivingArchives) readdirSync(archive);
+  const receiptFiles = listReceiptFiles(flags.receipts);
+
+  // Until the takeover is complete, the log would only report that the site is lost.
+  const logger = createLogger();
+  logger.silent = true;
+  const siteClients = flags.otherSites.map((url) => new SiteClient(getProxyFetch(), { url, token }));
+  const dependencies = { signer, siteDirectory: new ConfigDirectory(siteDir), siteClients, logger };
+  const options = { site, nodes: getNodeOptions(flags), isForced: flags.force === true };
+
+  const stopExitHandler = exitWhenStopped(EXIT_CODES.interrupted);
+  console.log(`Checking whether ${site} can be taken over.`);
+  const plan = await planTakeover(dependencies, options);
+  if (plan.type === 'needed' && flags.yes !== true)
+    throw new Error(
+      `The site ${site} can be taken over. The nodes have its entries up to ${plan.state.head.sequence}, and later ` +
+        `payments are lost unless an archive has them. Nothing was changed. If ${site} is lost for good, add --yes.`,
+    );
+
+  const genesisJson = readFileSync(join(flags.dir, 'genesis.json'), 'utf8');
+  const takeover = new Takeover(
+    { ...dependencies, operatorKey, reportProgress: console.log },
+    { ...options, token, genesisJson, survivingArchives },
+  );
+  const { service } = takeover;
+  await takeover.run(plan).catch((error: Error) => {
+    throw new Error(`${error.message}\nThe takeover is not complete. Repeat the command to continue it.`);
+  });
+  console.log(describeTakeover(service, siteDir));
+
+  if (flags.serve) {
+    logger.silent = false;
+    await listen(service, token, logger, flags);
+    stopExitHandler();
+    exitWhenStopped();
+  }
+  if (receiptFiles.length > 0) await printLostPaymentsOfService(service, siteDir, receiptFiles);
+  if (!flags.serve) process.exit(0);
+}
+
+function describeTakeover({ site }: Service, siteDirectory: string): string {
+  const order = site.book?.state.authority?.order;
+  const lastKeptHash = order?.type === 'recover' ? order.after : null;
+  const recoveryEntry = site.book?.entries.find(
+    ({ sealed }) => parseEntryHeader(sealed).previous === lastKeptHash,
+  );
+  const position =
+    recoveryEntry === undefined ? '' : `, and continues after entry ${recoveryEntry.sequence - 1}`;
+  return (
+    `The site ${site.name} is taken over${position}. Back up the key in ${siteDirectory}, and start further ` +
+    'processes from that directory with `serve`.'
+  );
+}
+
+/** A failure is only reported, because it must not end a process that has just begun to serve payments. */
+async function printLostPaymentsOfService(
+  service: Service,
+  siteDirectory: string,
+  receiptFiles: readonly string[],
+): Promise<void> {
+  const { signer, site } = service;
+  try {
+    const receipts = await readValidReceipts(receiptFiles, signer);
+    if (site.book === undefined) return;
+
+    const head = { site: site.name, ...site.book.state.head, time: Date.now() };
+    const entryLines = site.book.entries.map(formatEntryLine);
+    const archives = [new ConfigDirectory(siteDirectory).archivePath];
+    const chain = { head, readLines: () => readChainLines(site.name, archives, [{ head, entryLines }]) };
+    console.log(describeCheckedReceipts(await checkReceipts(signer, chain, receipts)).join('\n'));
+  } catch (error) {
+    console.error(`The lost payments could not be listed: ${String(error)}. Use the command \`lost\`.`);
+  }
+}
+
+async function printLostPayments(
+  sources: readonly string[],
+  options: CommonOptions & { receipts: string[] },
+): Promise<void> {
+  const signer = new ConfigDirectory(options.dir).loadSigner();
+  const { archiveDirectories, siteExports } = readSources(sources, signer);
+  if (siteExports.length === 0)
+    throw new Error(
+      "No export was given. Save the output of GET /export at the site's new process, and pass that file.",
+    );
+
+  const receipts = await readValidReceipts(listReceiptFiles(options.receipts), signer);
+  // If a site has several exports, the last in this order is the newest.
+  const heads = siteExports.map(({ head }) => head).toSorted((a, b) => a.time - b.time);
+  const newestHeads = new Map(heads.map((head) => [head.site, head]));
+  const checkedReceipts: CheckedReceipt[][] = [];
+  for (const [site, head] of newestHeads) {
+    const readLines = () => readChainLines(site, archiveDirectories, siteExports);
+    checkedReceipts.push([...(await checkReceipts(signer, { head, readLines }, receipts))]);
+  }
+
+  const uncheckedCount = receipts.filter(({ site }) => !newestHeads.has(site)).length;
+  if (uncheckedCount > 0)
+    console.log(`skipped ${uncheckedCount} receipts of sites whose export was not given`);
+  console.log(describeCheckedReceipts(checkedReceipts.flat()).join('\n'));
+
+  const statuses = new Set(checkedReceipts.flat().map(({ status }) => status));
+  statuses.delete('kept');
+  if (statuses.has('unknown')) process.exitCode = EXIT_CODES.usage;
+  else if (statuses.size > 0) process.exitCode = EXIT_CODES.violation;
+}
+
+/**
+ * Makes a long-running command exit at a signal, or when its parent process has died.
+ *
+ * @returns A function that removes the handlers.
+ */
+function exitWhenStopped(exitCode = 0): () => void {
+  const exit = (): never => process.exit(exitCode);
+  // If the parent process has an IPC channel to this process, `disconnect` reports that the parent has died.
+  const events = ['SIGINT', 'SIGTERM', 'disconnect'];
+  for (const event of events) process.on(event, exit);
+
+  // The parent may have died before the listener was added. `process.send` exists only if there was an IPC channel.
+  const hasParentDied = process.send !== undefined && !process.connected;
+  if (hasParentDied) exit();
+
+  return () => {
+    for (const event of events) process.off(event, exit);
+  };
+}
+
+function createLogger(): winston.Logger {
+  const { format } = winston;
+  return winston.createLogger({
+    format: format.combine(format.timestamp(), format.json()),
+    transports: new winston.transports.Console(),
+  });
+}
+
+function getNodeOptions(options: Pick<ServeOptions, 'dir' | 'nodes' | 'latticeTokenFile'>) {
+  return { urls: options.nodes, token: readNodeToken(options), fetch: getProxyFetch() };
+}
+
+/** Starts the HTTP API of a process. */
+async function listen(
+  service: Service,
+  token: string,
+  logger: winston.Logger,
+  { host, port }: Pick<ServeOptions, 'host' | 'port'>,
+): Promise<void> {
+  const server = createLedgerServer(service, token, (error) => {
     logger.error('a request failed', { error: String(error) });
   });
   server.listen(Number(port), host);
   await once(server, 'listening');
 
   const address = server.address() as AddressInfo;
-  logger.info('listening', { site, ledger: signer.genesisHash, port: address.port });
-  await service.run();
+  logger.info('listening', {
+    site: service.site.name,
+    ledger: service.signer.genesisHash,
+    port: address.port,
+  });
 }
 
 function generateSiteKey({ dir }: CommonOptions): void {
@@ -356,35 +531,27 @@ function generateSiteKey({ dir }: CommonOptions): void {
  */
 async function sendOrder(
   options: OrderOptions,
-  createOrderFields: (siteConfig: JsonObject) => object,
+  createOrderFields: (siteConfig: Record<string, unknown>) => object,
 ): Promise<void> {
   const directory = new ConfigDirectory(options.dir);
   const signer = directory.loadSigner();
-  const operatorKey = directory.findPrivateKey(signer.genesis.operator_key);
-  if (operatorKey === undefined)
-    throw new Error(
-      `${options.dir} does not contain the operator's private key. ` +
-        'Set --dir to the directory "operator" that `init` created.',
-    );
-  const token = directory.readToken();
+  const operatorKey = requireOperatorKey(directory, signer);
+  const client = new SiteClient(getProxyFetch(), { url: options.at, token: directory.readToken() });
 
-  const sitesBody = await sendRequest(options.at, token, '/sites');
-  const sitesResponse = SitesResponse.safeParse(sitesBody).data;
-  // The response lists all sites, and its field `site` names the site of the process that has responded.
-  const site = sitesResponse?.sites.find(({ name }) => name === sitesResponse.site);
-  if (site === undefined)
+  const site = await client.fetchReport();
+  if (site === null)
     throw new Error(`No ledger site responds at ${options.at}. Check --at, and that the process is running.`);
 
   const maxAttempts = 1;
   const witnessFields = options.witnesses
     ? await identifyWitnesses(options.witnesses, options, maxAttempts)
-    : { witnesses: site['witnesses'] };
+    : { witnesses: site.witnesses };
   const orderNumber = Number(options.number ?? site.orders + 1);
   const orderFields = createOrderFields({ public_key: options.key ?? site.public_key, ...witnessFields });
   const signedOrder = signer.signOrder({ ...orderFields, site: site.name, number: orderNumber }, operatorKey);
 
-  const { outcome } = await sendRequest(options.at, token, '/orders?wait_ms=30000', signedOrder);
-  if (outcome !== 'done')
+  const isDone = await client.sendOrder(signedOrder);
+  if (!isDone)
     throw new Error(
       `The site did not confirm the order, but may still carry it out. ` +
         `Repeat the command with --number ${orderNumber}, which cannot apply the order twice.`,
@@ -398,28 +565,14 @@ function getProxyFetch(): typeof fetch {
   return sharedProxyFetch;
 }
 
-/**
- * Sends a request to a ledger process. The method is POST if there is a body, and otherwise GET.
- *
- * @returns The body of the response, or an empty object if there was no response with a JSON body.
- * @throws If the process refuses the request with a 4xx status, or if a proxy refuses the login.
- */
-async function sendRequest(baseUrl: string, token: string, path: string, body?: object): Promise<JsonObject> {
-  const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
-  const postFields = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) };
-  const request = { headers, signal: AbortSignal.timeout(ORDER_REQUEST_TIMEOUT_MS), ...postFields };
+function requireOperatorKey(directory: ConfigDirectory, signer: LedgerSigner): KeyObject {
+  const operatorKey = directory.findPrivateKey(signer.genesis.operator_key);
+  if (operatorKey !== undefined) return operatorKey;
 
-  const response = await getProxyFetch()(baseUrl.replace(/\/+$/, '') + path, request).catch(
-    (error: unknown) => {
-      if (isProxyLoginError(error)) throw error.cause;
-      return null;
-    },
+  throw new Error(
+    `${directory.path} does not contain the operator's private key. ` +
+      'Set --dir to the directory "operator" that `init` created.',
   );
-  const responseBody = toJsonObject(await response?.json().catch(() => null));
-
-  const isRefused = response !== null && response.status >= 400 && response.status < 500;
-  if (isRefused) throw new Error(String(responseBody['detail']));
-  return responseBody;
 }
 
 function printReceipts(file: string, { dir }: CommonOptions): void {
@@ -518,17 +671,9 @@ function runAudit(
   receipts: readonly ProvenDecision[],
   onEntry?: (entry: Entry) => void,
 ) {
-  const archiveDirectories = sources.filter((path) => path !== '-' && statSync(path).isDirectory());
-  const exportFiles = sources.filter((path) => !archiveDirectories.includes(path));
-  const siteExports = exportFiles.map((file) => readExport(file, signer));
+  const { archiveDirectories, siteExports } = readSources(sources, signer);
   const heads = siteExports.map(({ head }) => head);
-
-  function* readSiteLines(site: string): Generator<string> {
-    yield* readArchivedLines(archiveDirectories, site);
-    for (const { head, entryLines } of siteExports) {
-      if (head.site === site) yield* entryLines;
-    }
-  }
+  const readSiteLines = (site: string) => readChainLines(site, archiveDirectories, siteExports);
 
   let lastProgressAt = performance.now();
   const result = auditLedger(signer, { heads, readLines: readSiteLines, receipts }, (entry) => {
@@ -542,6 +687,25 @@ function runAudit(
   for (const violation of result.violations) console.log(`violation: ${violation}`);
   if (result.violations.length > 0) process.exitCode = EXIT_CODES.violation;
   return { result, heads };
+}
+
+/** Divides the paths into archive directories and export files, and reads the exports. */
+function readSources(sources: readonly string[], signer: LedgerSigner) {
+  const archiveDirectories = sources.filter(isDirectory);
+  const exportFiles = sources.filter((path) => !archiveDirectories.includes(path));
+  return { archiveDirectories, siteExports: exportFiles.map((file) => readExport(file, signer)) };
+}
+
+/** Yields the stored entries of a site as lines of JSON, first from the archives and then from the exports. */
+function* readChainLines(
+  site: string,
+  archiveDirectories: readonly string[],
+  siteExports: readonly ReturnType<typeof readExport>[],
+): Generator<string> {
+  yield* readArchivedLines(archiveDirectories.filter(existsSync), site);
+  for (const { head, entryLines } of siteExports) {
+    if (head.site === site) yield* entryLines;
+  }
 }
 
 /**
@@ -559,52 +723,55 @@ function readExport(file: string, signer: LedgerSigner) {
   return { head, entryLines };
 }
 
-/**
- * Reads and verifies the receipts in a file. The file holds a bare receipt, the response to one transfer, or the
- * response to a batch. The process exits unless there is at least one receipt, and all receipts are valid.
- */
+/** Reads the receipts in a file. The process exits unless there is at least one receipt, and all receipts are valid. */
 function readReceiptsOrExit(file: string, signer: LedgerSigner): readonly ProvenDecision[] {
-  const content = toJsonObject(tryParseJson(readFileOrStdin(file)));
-  const batchResults = z.array(z.record(z.string(), z.unknown())).safeParse(content['transfers']).data;
+  const receipts = [...verifyReceiptsInText(readFileOrStdin(file), signer)];
+  const validReceipts = receipts.filter((receipt) => receipt !== null);
+  if (validReceipts.length > 0 && validReceipts.length === receipts.length) return validReceipts;
 
-  // A batch may include transfers without a receipt, such as pending transfers. A settled transfer must have a receipt.
-  const needsVerification = (result: JsonObject): boolean =>
-    'receipt' in result || result['outcome'] === 'settled';
-  const results = batchResults === undefined ? [content] : batchResults.filter(needsVerification);
-
-  const validReceipts = results.flatMap((result) => verifyTransferResult(result, signer) ?? []);
-  if (validReceipts.length > 0 && validReceipts.length === results.length) return validReceipts;
-
-  console.log(
-    `invalid: ${file} has a receipt that is missing, is not signed by the transfer's site, or contradicts ` +
-      `the fields next to it. Do not accept the file as proof of payment in ledger ${signer.genesisHash}.`,
-  );
+  console.log(describeInvalidReceipt(file, signer));
   process.exit(EXIT_CODES.violation);
 }
 
-/**
- * Returns what a receipt proves, or null if the receipt is invalid or contradicts the unsigned fields next to it.
- *
- * @param result The API's result for one transfer, or a bare receipt.
- */
-function verifyTransferResult(result: JsonObject, signer: LedgerSigner): ProvenDecision | null {
-  const receipt = signer.verifyReceipt(result['receipt'] ?? result);
-  if (receipt === null) return null;
+/** Reads the valid receipts in the files. An invalid receipt is reported and sets the exit code, but hides no other. */
+async function readValidReceipts(
+  files: readonly string[],
+  signer: LedgerSigner,
+): Promise<readonly ProvenDecision[]> {
+  const receipts: ProvenDecision[] = [];
+  for (const file of files) {
+    let hasInvalidReceipt = false;
+    for (const receipt of verifyReceiptsInText(readFileOrStdin(file), signer)) {
+      if (receipt === null) hasInvalidReceipt = true;
+      else receipts.push(receipt);
+      // The process may be serving payments.
+      await yieldToEventLoop();
+    }
 
-  // The API reports a rejection as the outcome `rejected` with a `reason`. In a receipt, that reason is the outcome.
-  const { outcome, reason = outcome } = result;
-  const unsignedFields: JsonObject = { ...result, outcome: outcome === 'rejected' ? reason : outcome };
+    if (!hasInvalidReceipt) continue;
+    console.log(describeInvalidReceipt(file, signer));
+    process.exitCode = EXIT_CODES.violation;
+  }
+  return receipts;
+}
 
-  const isConsistent = Object.entries(receipt.decision).every(([field, provenValue]) => {
-    const unsignedValue = unsignedFields[field];
-    return unsignedValue === undefined || unsignedValue === null || unsignedValue === provenValue;
+/** Replaces each directory among the paths with the files in it and below it. */
+function listReceiptFiles(paths: readonly string[]): readonly string[] {
+  return paths.flatMap((path) => {
+    if (!isDirectory(path)) return [path];
+
+    const items = readdirSync(path, { recursive: true, withFileTypes: true });
+    return items.filter((item) => !item.isDirectory()).map((item) => join(item.parentPath, item.name));
   });
-  return isConsistent ? receipt : null;
+}
+
+/** @throws If the path does not exist. The path `-` stands for standard input. */
+function isDirectory(path: string): boolean {
+  return path !== '-' && statSync(path).isDirectory();
 }
 
 /**
- * Returns the fields that name these witnesses in the genesis or in an order. `witnesses` lists their peer ids.
- * `incarnations` has the incarnation of each node that has ever lost data.
+ * Returns the fields that name these witnesses in the genesis or in an order.
  *
  * @param nodes A URL or a peer id for each node. The incarnation can be found only for a node that is given by its URL.
  */
@@ -616,13 +783,7 @@ async function identifyWitnesses(nodes: readonly string[], options: CommonOption
       return isUrl ? fetchIdentityWithRetries(node, token, maxAttempts) : { peerId: node };
     }),
   );
-
-  const witnesses = identities.map(({ peerId }) => peerId);
-  const incarnationEntries = identities.flatMap(({ peerId, incarnation }) =>
-    incarnation === undefined ? [] : [[peerId, incarnation] as const],
-  );
-  if (incarnationEntries.length === 0) return { witnesses };
-  return { witnesses, incarnations: Object.fromEntries(incarnationEntries) };
+  return toWitnessFields(identities);
 }
 
 async function fetchIdentityWithRetries(
@@ -651,9 +812,4 @@ function readNodeToken({ latticeTokenFile }: CommonOptions): string | undefined 
 
 function readFileOrStdin(file: string): string {
   return file === '-' ? standardInput : readFileSync(file, 'utf8');
-}
-
-/** Makes it safe to read fields from any value. Null and undefined become an empty object. */
-function toJsonObject(value: unknown): JsonObject {
-  return Object(value) as JsonObject;
 }

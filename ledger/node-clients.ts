@@ -6,6 +6,7 @@
  * currently belongs to a peer id.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
 import { LatticeClient, LatticeError, type Json } from '../client/index.ts';
 import { isProxyLoginError } from '../node/system/network/proxy-fetch.ts';
 import type { ClockReport } from './core/clocks.ts';
@@ -44,6 +45,13 @@ interface NodeResponse<T> {
   readonly result: T;
   readonly durationMs: number;
 }
+
+/** The part of a node's status that shows which peers it reaches on each of its two transports. */
+const LinkStatus = z.object({ state: z.string() });
+const NodeStatus = z.object({
+  peer_id: z.string(),
+  peers: z.array(z.object({ peer_id: z.string(), p2p: LinkStatus, http: LinkStatus })),
+});
 
 /**
  * Each client talks to exactly one node, and must see exactly what that node has. `sessionMs: 0` therefore switches off
@@ -237,15 +245,7 @@ export async function fetchIdentity(
   token: string | undefined,
   fetch: typeof globalThis.fetch,
 ): Promise<IdentityResponse> {
-  const headers = token ? { Authorization: `Bearer ${token}` } : {};
-  const request = { headers, signal: AbortSignal.timeout(CLIENT_OPTIONS.tryMs) };
-  const urlWithoutFinalSlash = url.replace(/\/+$/, '');
-  const response = await fetch(`${urlWithoutFinalSlash}/api/lattice/p2p/identity`, request).catch(
-    (error: unknown) => {
-      if (isProxyLoginError(error)) throw new LatticeError(`${url}: ${error.cause.message}`, NO_HTTP_STATUS);
-      return null;
-    },
-  );
+  const response = await sendNodeRequest(url, '/api/lattice/p2p/identity', token, fetch);
 
   // `Object` turns a missing body into an empty object.
   const json: unknown = await response?.json().catch(() => null);
@@ -260,6 +260,52 @@ export async function fetchIdentity(
 
   const dateHeader = response?.headers.get('Date') ?? '';
   return { peerId, incarnation, clock: parseClock(time, dateHeader) };
+}
+
+/**
+ * Fetches the peer ids of the node at this URL, and of the other nodes with which it is in contact.
+ *
+ * @throws LatticeError if the node does not respond with its status.
+ */
+export async function fetchLivePeerIds(
+  url: string,
+  token: string | undefined,
+  fetch: typeof globalThis.fetch,
+): Promise<readonly string[]> {
+  const response = await sendNodeRequest(url, '/api/lattice/p2p/status', token, fetch);
+  const status = NodeStatus.safeParse(await response?.json().catch(() => null)).data;
+  if (status === undefined) throw new LatticeError(`${url} does not report its status.`, NO_HTTP_STATUS);
+
+  const livePeers = status.peers.filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
+  return [status, ...livePeers].map((node) => node.peer_id);
+}
+
+/**
+ * Returns the fields that name these nodes as witnesses, in the genesis or in an order. `witnesses` lists their peer
+ * ids. `incarnations` has the incarnation of each node that has ever lost data.
+ */
+export function toWitnessFields(identities: readonly NodeIdentity[]) {
+  const witnesses = identities.map(({ peerId }) => peerId);
+  const incarnationEntries = identities.flatMap(({ peerId, incarnation }) =>
+    incarnation === undefined ? [] : [[peerId, incarnation] as const],
+  );
+  if (incarnationEntries.length === 0) return { witnesses };
+  return { witnesses, incarnations: Object.fromEntries(incarnationEntries) };
+}
+
+/** Sends a GET request for which the client library has no method. Returns null if there is no response. */
+function sendNodeRequest(
+  url: string,
+  path: string,
+  token: string | undefined,
+  fetch: typeof globalThis.fetch,
+): Promise<Response | null> {
+  const headers = token ? { Authorization: `Bearer ${token}` } : {};
+  const request = { headers, signal: AbortSignal.timeout(CLIENT_OPTIONS.tryMs) };
+  return fetch(url.replace(/\/+$/, '') + path, request).catch((error: unknown) => {
+    if (isProxyLoginError(error)) throw new LatticeError(`${url}: ${error.cause.message}`, NO_HTTP_STATUS);
+    return null;
+  });
 }
 
 /**

@@ -39,6 +39,7 @@ const HTTP_STATUS_BY_PROBLEM = {
   incomplete: 503,
   'wrong-clock': 503,
   'no-key': 503,
+  fenced: 503,
   forked: 503,
 } as const;
 
@@ -444,6 +445,7 @@ function describeSites({ site, signer, status }: Service) {
     name,
     ...state.head,
     orders: state.orders,
+    fences: state.fences ?? [],
     public_key: state.key,
     witnesses: state.witnesses,
     // The API calls another site "frozen" if it does not respond when this site requests money from it.
@@ -470,13 +472,13 @@ function computeOtherSitesAgeMs(site: Site): number | null {
 /**
  * Returns the book of this process's own site. The book is available even while the site is paused.
  *
- * @throws Problem if the book may lack payments from before the process started, if the chain has forked, or if the
- *   process lacks the key with which to sign receipts.
+ * @throws Problem if the book may lack payments from before the process started, if the chain has forked, if the
+ *   operator has declared the site lost, or if the process lacks the key with which to sign receipts.
  */
 function requireOwnBook(service: Service): Book {
   const { book, hasStarted } = service.site;
   const { status } = service;
-  const isBookTrustworthy = book !== undefined && hasStarted && status.status !== 'forked';
+  const isBookTrustworthy = book !== undefined && hasStarted && !['fenced', 'forked'].includes(status.status);
   if (isBookTrustworthy && service.hasKey(book.state.key)) return book;
 
   if (status.status === 'serving') throw new Error('a serving site has a book');

@@ -20,9 +20,9 @@ import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
 import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from './chain-store.ts';
 import type { RetainedEntry, DecisionLocation } from './core/book.ts';
-import type { Entry } from './core/schema.ts';
+import { parseEntryHeader, type Entry } from './core/schema.ts';
 import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput, type SiteStatus } from './core/site.ts';
-import { getQuorumSize, type SiteState } from './core/state.ts';
+import { getQuorumSize, isKeyFromRecovery, type SiteState } from './core/state.ts';
 import type { ConfigDirectory } from './config-directory.ts';
 import type { LedgerSigner, Receipt, SignedStatement } from './signer.ts';
 import { getInclusionPath, buildMerkleTree, type MerkleTree } from './merkle.ts';
@@ -39,6 +39,8 @@ export interface ServiceOptions {
   readonly site: string;
   /** The path of the archive directory. */
   readonly archiveDirectory: string;
+  /** Copies of the archive of a lost site. They are only read, and only to prepare a recovery. */
+  readonly survivingArchives?: readonly string[];
 }
 
 interface ServiceEvents {
@@ -105,6 +107,8 @@ export class Service {
   #latestCheckpoint: ArchivedCheckpoint | null = null;
   /** The sequence number of the entry at which the next scrub begins. A scrub compares our chain with the lattice. */
   #nextScrubSequence = 0;
+  /** The last entry from before a recovery that this process has written again. */
+  #lastRenewedSequence = 0;
   /** An entry of our chain that has been found missing in the lattice since the chain last advanced, or null. */
   #missingSequence: number | null = null;
   /** The message of the last error from the lattice since the status was last logged. */
@@ -118,10 +122,10 @@ export class Service {
     this.#dependencies = dependencies;
     this.signer = signer;
     this.#chainStore = new ChainStore(signer, nodes, options.site);
-    this.#archiveImporter = new ArchiveImporter(
-      { signer, nodes, chainStore: this.#chainStore, logger },
+    this.#archiveImporter = new ArchiveImporter({ signer, nodes, chainStore: this.#chainStore, logger }, [
       options.archiveDirectory,
-    );
+      ...(options.survivingArchives ?? []),
+    ]);
     this.#archiver = new Archiver(
       {
         writeFile: (file) => writeArchiveFile(options.archiveDirectory, file),
@@ -167,8 +171,56 @@ export class Service {
       repeatForever(TICK_INTERVAL_MS, () => this.#tick()),
       repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#maintainChain().catch(this.#handleLatticeError)),
       repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#archiver.catchUp().catch(this.#handleLatticeError)),
-      repeatForever(ARCHIVE_IMPORT_INTERVAL_MS, () => this.#importArchive().catch(this.#handleLatticeError)),
+      repeatForever(ARCHIVE_IMPORT_INTERVAL_MS, () =>
+        this.#importArchivesIfLost().catch(this.#handleLatticeError),
+      ),
     ]);
+  }
+
+  /**
+   * Reads the chains of all sites from every node, as far as they go. This does not require `run`.
+   *
+   * @throws LatticeError if a node fails.
+   */
+  async readAllChains(): Promise<void> {
+    // The iteration also visits the sites that are added while it runs.
+    for (const site of this.site.books.keys()) {
+      for (const client of this.#dependencies.nodes.clients) {
+        let mayHaveMoreEntries = true;
+        while (mayHaveMoreEntries) mayHaveMoreEntries = await this.#readPage(client, site);
+      }
+    }
+  }
+
+  /**
+   * Copies the archived entries that the lattice lacks into the lattice.
+   *
+   * @throws LatticeError if the nodes fail.
+   */
+  async importArchives(): Promise<void> {
+    const { book } = this.site;
+    if (book !== undefined)
+      await this.#archiveImporter.publishMissingEntries(book.state, this.#missingSequence);
+  }
+
+  /**
+   * Makes sure that the lattice has this process's latest checkpoint, which allows older entries to be removed.
+   *
+   * @returns False if another process has stored a newer checkpoint, and may have removed entries that this process
+   * has.
+   * @throws LatticeError if the nodes fail.
+   */
+  async storeCheckpoint(): Promise<boolean> {
+    const checkpoint = this.#latestCheckpoint;
+    if (checkpoint === null) return true;
+
+    const { state, statement, isNew } = checkpoint;
+    const result = await this.#chainStore.ensureCheckpointStored(state, statement, isNew);
+    if (result === 'behind') return false;
+
+    checkpoint.isNew = false;
+    if (result === 'repaired') this.#reportRepair('checkpoint', state.head.sequence);
+    return true;
   }
 
   /** Passes transfers or an operator's order to the site, and then waits as `waitUntil` does. */
@@ -306,26 +358,30 @@ export class Service {
     const client = this.#selectClientForRead(reads);
     if (client === undefined) return;
 
-    const getHeadSequence = (): number => this.site.books.get(site)?.state.head.sequence ?? 0;
+    reads.pendingSinceByClient.set(client, performance.now());
+    const mayHaveMoreEntries = await this.#readPage(client, site).catch(this.#handleLatticeError);
+    reads.pendingSinceByClient.delete(client);
+
+    if (mayHaveMoreEntries) await this.#readChain(site);
+  }
+
+  /** Reads one page of a site's chain from one node. Returns whether that node may have further entries. */
+  async #readPage(client: LatticeClient, site: string): Promise<boolean> {
+    const getState = (): SiteState | undefined => this.site.books.get(site)?.state;
+    const getHeadSequence = (): number => getState()?.head.sequence ?? 0;
     const isAlreadyApplied = (sequence: number): boolean => sequence <= getHeadSequence();
     const headSequenceBefore = getHeadSequence();
 
-    reads.pendingSinceByClient.set(client, performance.now());
-    try {
-      const page = await this.#chainStore.readPage(client, site, headSequenceBefore + 1, isAlreadyApplied);
-      this.#step({ type: 'read', site, entries: page.entries });
+    const page = await this.#chainStore.readPage(client, site, headSequenceBefore + 1, isAlreadyApplied);
+    this.#step({ type: 'read', site, entries: page.entries });
 
-      // Missing entries may have been moved to the archive, in which case a checkpoint replaces them.
-      const state = this.site.books.get(site)?.state;
-      if (state !== undefined && isNextEntryMissing(state, page))
-        await this.#restoreFromCheckpoint(client, site);
-    } catch (error) {
-      this.#handleLatticeError(error);
-    }
-    reads.pendingSinceByClient.delete(client);
+    // Missing entries may have been moved to the archive, in which case a checkpoint replaces them.
+    const state = getState();
+    if (state !== undefined && isNextEntryMissing(state, page))
+      await this.#restoreFromCheckpoint(client, site);
 
-    const mayHaveMoreEntries = getHeadSequence() >= headSequenceBefore + ENTRIES_PER_PAGE;
-    if (mayHaveMoreEntries) await this.#readChain(site);
+    const hasLoadedCheckpoint = getState() !== state;
+    return hasLoadedCheckpoint || getHeadSequence() >= headSequenceBefore + ENTRIES_PER_PAGE;
   }
 
   /**
@@ -365,14 +421,13 @@ export class Service {
    * Prepares the recovery of a lost site by copying missing entries from the archive into the lattice. The site counts
    * as lost if this process has not finished starting, and too few witnesses can vote.
    */
-  async #importArchive(): Promise<void> {
-    const { book, hasStarted, proposer } = this.site;
-    if (book === undefined || hasStarted) return;
+  async #importArchivesIfLost(): Promise<void> {
+    const { book, hasStarted, isFenced, proposer } = this.site;
+    // The archive of a fenced process may hold entries that a takeover has abandoned.
+    if (book === undefined || hasStarted || isFenced) return;
 
     const hasQuorum = proposer.voterCount >= getQuorumSize(book.state.witnesses.length);
-    if (hasQuorum) return;
-
-    await this.#archiveImporter.publishMissingEntries(book.state, this.#missingSequence);
+    if (!hasQuorum) await this.importArchives();
   }
 
   /** Archives the entries up to a checkpoint, and then signs the checkpoint. `#maintainChain` stores it later. */
@@ -387,26 +442,15 @@ export class Service {
   }
 
   /**
-   * Makes sure that the lattice has the latest checkpoint, which allows older entries to be removed. Then compares the
-   * next page of our chain with the lattice ("scrubbing"), and writes lost entries again.
+   * Stores the latest checkpoint. Then compares the next page of our chain with the lattice ("scrubbing"), and writes
+   * lost entries again.
    */
   async #maintainChain(): Promise<void> {
-    const checkpoint = this.#latestCheckpoint;
-    const { book } = this.site;
-    if (book === undefined || !this.site.hasStarted || this.status.status === 'forked') return;
+    const { book, hasStarted } = this.site;
+    if (book === undefined || !hasStarted || ['fenced', 'forked'].includes(this.status.status)) return;
 
-    if (checkpoint !== null) {
-      const result = await this.#chainStore.ensureCheckpointStored(
-        checkpoint.state,
-        checkpoint.statement,
-        checkpoint.isNew,
-      );
-      // Another process has stored a newer checkpoint, and may have removed entries that this process still has.
-      if (result === 'behind') return;
-
-      checkpoint.isNew = false;
-      if (result === 'repaired') this.#reportRepair('checkpoint', checkpoint.state.head.sequence);
-    }
+    const isCheckpointCurrent = await this.storeCheckpoint();
+    if (!isCheckpointCurrent) return;
 
     const page = this.#takeNextScrubPage(book.entries);
     if (page.length === 0) return;
@@ -424,6 +468,25 @@ export class Service {
     for (const entry of entriesToRepair) {
       await this.#chainStore.publish(entry, getQuorumSize(book.state.witnesses.length));
       this.#reportRepair('entry', entry.sequence);
+    }
+
+    await this.#renewInheritedEntries(page, book.state);
+  }
+
+  /**
+   * Writes the entries from before a recovery once more. The lost site may still be running, and may be removing those
+   * entries from its nodes. If its nodes return, a concurrent write survives that removal.
+   */
+  async #renewInheritedEntries(page: readonly RetainedEntry[], state: SiteState): Promise<void> {
+    if (!isKeyFromRecovery(state)) return;
+
+    for (const entry of page) {
+      const isInherited = parseEntryHeader(entry.sealed).key !== state.key;
+      const isStillRetained = this.site.book?.entries.includes(entry) === true;
+      if (!isInherited || !isStillRetained || entry.sequence <= this.#lastRenewedSequence) continue;
+
+      await this.#chainStore.publish(entry, getQuorumSize(state.witnesses.length));
+      this.#lastRenewedSequence = entry.sequence;
     }
   }
 
@@ -521,7 +584,7 @@ async function repeatForever(intervalMs: number, task: () => unknown): Promise<n
 function chooseLogLevel({ status }: SiteStatus, site: Site) {
   const hasUnreadableChain = site.chainProblems.size > 0;
   const needsOperator =
-    ['incomplete', 'wrong-clock', 'no-key', 'forked'].includes(status) || hasUnreadableChain;
+    ['incomplete', 'wrong-clock', 'no-key', 'fenced', 'forked'].includes(status) || hasUnreadableChain;
   if (needsOperator) return 'error';
 
   const hasWitnessLostVotes = site.proposer.lostRegisterNames.length > 0;

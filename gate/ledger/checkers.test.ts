@@ -3,12 +3,13 @@ import { CheckerSet } from '../../chaos/core/checker.ts';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { splitNodes } from '../../chaos/core/partitions.ts';
 import { toOps } from '../../chaos/core/history/call.ts';
-import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../../chaos/core/history/events.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { createLedgerLayout } from './layout.ts';
 import { toCallOutcome, formatTransferId, LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import type { Payment } from './operations.ts';
+import { takeoverChecker } from './takeover-checker.ts';
 
 type Line = Op | Payment;
 
@@ -212,6 +213,74 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
   });
 });
 
+describe('a takeover of the north', () => {
+  const record = (time: number, value: Parameters<typeof LEDGER_EVENTS.drill.createOp>[0]): Op => ({
+    ...LEDGER_EVENTS.drill.createOp(value),
+    time,
+  });
+  const lost = payment(24_100, 'north', { amount: 7, responder: 'north-1' });
+  const resumed = payment(26_000, 'north', { entry: 24_100, hash: 'new', responder: 'north-3' });
+
+  interface Drill {
+    readonly abandoned?: readonly Payment[];
+    readonly listed?: readonly Payment[];
+    readonly paidAfter?: readonly Payment[];
+    readonly newestKnownEntry?: number;
+    readonly lostAt?: number;
+    readonly later?: readonly Op[];
+  }
+  const evaluate = (drill: Drill = {}): readonly string[] => {
+    const { abandoned = [lost], listed = abandoned, paidAfter = [resumed], later: laterOps = [] } = drill;
+    const { newestKnownEntry = 23_000, lostAt = 24_000 } = drill;
+    const events = [
+      record(lostAt, { step: 'lost', site: 'north' }),
+      ...abandoned,
+      record(24_500, { step: 'commanded' }),
+      record(25_000, { step: 'taken-over', site: 'north', lastKeptEntry: 23_000, newestKnownEntry }),
+    ];
+    const list = record(30_000, {
+      step: 'listed',
+      lostPayments: listed.map(({ id, amount }) => ({ id, amount })),
+    });
+    const recovery = { ...LAB_EVENTS.mark.createOp('recovered'), time: 9_000 };
+    return verdicts({
+      paid: [...PAID, ...paidAfter],
+      drill: [recovery, ...events],
+      extra: [...laterOps, list],
+    });
+  };
+  const returned = record(27_000, { step: 'returned' });
+  const stopAt = (time: number): Op => record(time, { step: 'stopped', reason: 'lost' });
+
+  it('passes if exactly the missing payments are listed', () => {
+    expect(evaluate({ later: [returned, stopAt(28_000)] })).toEqual([]);
+  });
+
+  it('passes if a lost id settles again at the new site, and is not listed', () => {
+    const repeated = { ...resumed, id: lost.id, amount: lost.amount };
+    expect(evaluate({ listed: [], paidAfter: [repeated] })).toEqual([]);
+    expect(evaluate({ listed: [lost], paidAfter: [repeated] })).toEqual(['money-kept fail']);
+  });
+
+  it.each<[string, string, Drill]>([
+    ['a lost payment that is not listed', 'money-kept', { listed: [] }],
+    ['a kept payment that is listed', 'money-kept', { listed: [lost, FIRST] }],
+    ['a payment that is listed twice', 'money-kept', { listed: [lost, lost] }],
+    ['an abandoned entry that the south had read', 'money-kept', { newestKnownEntry: 24_100 }],
+    ['an abandoned payment from long before the loss', 'money-kept', { lostAt: 28_000 }],
+    ['an old site that does not stop', 'takeover', { later: [returned] }],
+    ['an old site that stops late', 'takeover', { later: [returned, stopAt(34_000)] }],
+    ['a payment after the old site has stopped', 'takeover', { later: [returned, stopAt(24_000)] }],
+    [
+      'a slow recovery',
+      'takeover',
+      { paidAfter: [payment(56_000, 'north', { entry: 24_100, responder: 'north-3' })] },
+    ],
+  ])('finds %s', (_what, checker, drill) => {
+    expect(evaluate(drill)).toEqual([`${checker} fail`]);
+  });
+});
+
 function balances(
   process: string,
   accounts: readonly (readonly [string, number, number])[],
@@ -224,6 +293,8 @@ function balances(
 }
 
 interface HistoryOptions {
+  /** The lines of a site-loss drill, which follow the payments in `PAID`. */
+  readonly drill?: readonly Line[];
   readonly paid?: readonly Payment[];
   /** Payments that are on record and in the last balances, but that no client of the test has sent. */
   readonly outside?: readonly Payment[];
@@ -241,6 +312,7 @@ function verdicts({
   payEveryMs = 1_000,
   outside = [],
   isAudited = true,
+  drill,
 }: HistoryOptions = {}) {
   const recorded = [...paid, ...outside];
   const issued = Object.entries({ ana: 1_000, bia: 0, caio: 0 });
@@ -260,7 +332,9 @@ function verdicts({
       ...FAULT_EVENT.createOp({ id: 0, phase, ...faultFacts(fault) }),
       time,
     })),
-    ...paid,
+    ...paid.slice(0, PAID.length),
+    ...(drill ?? []),
+    ...paid.slice(PAID.length),
     later(FIRST),
     later(FIRST, { amount: 2, outcome: 'id-reused', entry: undefined }),
     ...createLedgerLayout(NODES).processes.map(({ name }) =>
@@ -286,7 +360,10 @@ function verdicts({
     ...(isAudited ? [{ ...LEDGER_EVENTS.audit.createOp({ problem: null }), time: 30_000 }] : []),
     ...extra,
   ];
-  const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
+  const checkers = new CheckerSet(
+    [...LEDGER_CHECKERS, ...(drill === undefined ? [] : [takeoverChecker])],
+    NODES,
+  );
   for (const op of lines.flatMap((one) => ('process' in one ? one : opsOfPayment(one)))) checkers.add(op);
   return checkers
     .evaluate()
@@ -300,6 +377,7 @@ function opsOfPayment({
   entry,
   hash,
   finalMs,
+  responder,
   ...input
 }: Payment): readonly Op[] {
   const call = {
@@ -307,7 +385,7 @@ function opsOfPayment({
     f: PAY_CALL.f,
     node: '',
     input,
-    output: { outcome, entry, hash, finalMs },
+    output: { outcome, entry, hash, finalMs, responder },
     invokedAt,
     endedAt,
   };

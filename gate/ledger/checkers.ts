@@ -14,6 +14,9 @@
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
+import { Reachability } from '../reachability.ts';
+import { UnstarvedClock } from '../unstarved-clock.ts';
+import { DrillTracker } from './drill-tracker.ts';
 import { livenessChecker } from './liveness-checker.ts';
 import { parseTransferId, type Payment, type RecordedTransfer } from './operations.ts';
 import { checkDeadlines } from './deadline-checker.ts';
@@ -24,6 +27,7 @@ import {
   formatDecision,
   type TransferCalls,
 } from './payment-history.ts';
+import { findLossViolations, type LossSources } from './takeover-checker.ts';
 
 export const LEDGER_CHECKERS: readonly Checker[] = [
   createChecker('no-overdraft', 'no balance of the ledger is ever below zero', checkNoOverdraft),
@@ -32,11 +36,19 @@ export const LEDGER_CHECKERS: readonly Checker[] = [
     'a transfer id has one outcome, at every process and time',
     checkOneOutcomePerId,
   ),
-  createChecker(
-    'money-kept',
-    'the ledger has each settled transfer exactly once, and no other money',
-    checkMoneyIsConserved,
-  ),
+  {
+    name: 'money-kept',
+    claim: 'the ledger has each settled transfer exactly once, and no other money',
+    begin: (_nodes, getSharedState) => {
+      const payments = getSharedState(PaymentHistory);
+      const drillTracker = getSharedState(DrillTracker);
+      const { faults } = getSharedState(Reachability);
+      const clock = getSharedState(UnstarvedClock);
+      const evaluate = () =>
+        checkMoneyIsConserved({ payments, drill: drillTracker.result, faults: faults.all, clock });
+      return { add: () => undefined, evaluate };
+    },
+  },
   createChecker(
     'in-time',
     'no payment is accepted after its deadline, and none expires before it',
@@ -246,19 +258,27 @@ function findDuplicateRecords(payments: PaymentHistory): readonly Violation[] {
   return violations;
 }
 
-/** Checks that the ledger has neither created nor lost money, and that its exports match what the clients have seen. */
-function checkMoneyIsConserved(payments: PaymentHistory): Finding {
+/**
+ * Checks that the ledger has neither created nor lost money, and that its exports match what the clients have seen. The
+ * only exception are the payments that the ledger itself lists as lost in the takeover of a site.
+ */
+function checkMoneyIsConserved(sources: LossSources): Finding {
+  const { payments } = sources;
   const violations = [
     ...payments.wrongTotalViolations,
     ...findForkedEntries(payments),
     ...checkExports(payments),
+    ...findLossViolations(sources),
   ];
 
   const recordCount = payments.recordedTransfers.length;
   const finalReportCount = payments.finalReports.length;
+  const lostCount = sources.drill?.lostPayments?.length;
+  const lossNote =
+    lostCount === undefined ? '' : `; a takeover lost ${lostCount} settled transfers, and listed them`;
   const detail =
     `compared ${recordCount} exported transfers with the final balances of ${finalReportCount} ledger ` +
-    'processes';
+    `processes${lossNote}`;
   return requireCoverage(
     createFinding(violations, detail),
     [

@@ -35,9 +35,11 @@ const MAX_BATCH_SIZE = 1_000;
 
 export class Gateway {
   readonly site: string;
-  readonly processes: readonly LedgerProcess[];
+  processes: readonly LedgerProcess[];
   /** The process to which new payments and retries go by default. */
   preferredProcess: LedgerProcess;
+  /** The signed receipts of all settled and rejected payments. */
+  readonly receipts: object[] = [];
   readonly #history: History;
   readonly #pendingPayments = new Set<PendingPayment>();
   /** The exponential moving average of the latency of steady payments. */
@@ -85,6 +87,12 @@ export class Gateway {
     return Promise.all(recordedResults);
   }
 
+  /** Sends all further requests to these processes, which have taken over the site. */
+  replaceProcesses(processes: readonly [LedgerProcess, ...LedgerProcess[]]): void {
+    this.processes = processes;
+    this.preferredProcess = processes[0];
+  }
+
   /** Retries the pending payments for which no request is in flight, in one batch. */
   retryPendingPayments(): void {
     const idlePayments = [...this.#pendingPayments].filter((payment) => payment.activeRequestCount === 0);
@@ -110,7 +118,8 @@ export class Gateway {
     const call = this.#history.invoke({ f: PAY_CALL.f, value: request, node: `ledger-${this.site}` });
 
     const result = await pendingResult;
-    const { receipt: _receipt, ...resultWithoutReceipt } = result;
+    const { receipt, ...resultWithoutReceipt } = result;
+    if (receipt !== undefined) this.receipts.push(receipt);
     call.complete(toCallOutcome(result.outcome), resultWithoutReceipt);
     return result;
   }
@@ -135,7 +144,7 @@ export class Gateway {
     const otherProcesses = this.processes.filter((candidate) => candidate !== firstProcess);
     for (const otherProcess of otherProcesses) {
       const hasCompletedPayment = await this.#sendBatch(otherProcess, batch);
-      if (hasCompletedPayment) this.preferredProcess = otherProcess;
+      if (hasCompletedPayment && this.processes.includes(otherProcess)) this.preferredProcess = otherProcess;
     }
   }
 
@@ -162,7 +171,7 @@ export class Gateway {
       // The response to another request may have completed the payment in the meantime.
       if (isFinal && this.#pendingPayments.has(payment)) {
         this.#pendingPayments.delete(payment);
-        payment.resolve(result);
+        payment.resolve({ ...result, responder: target.name });
         hasCompletedPayment = true;
       }
     }

@@ -66,6 +66,33 @@ export function createLedgerLayout(nodeNames: readonly string[]): LedgerLayout {
   return { witnesses: witnessesBySite, sharedWitness: sharedNode, processes };
 }
 
+/**
+ * Returns the layout after the takeover of a lost site. The site's new processes, its *successors*, run beside those of
+ * the other site, and use the same witnesses.
+ */
+export function createLayoutAfterTakeover(layout: LedgerLayout, lostSite: string): LedgerLayout {
+  const otherProcesses = layout.processes.filter(({ site }) => site !== lostSite);
+  const otherWitnesses = layout.witnesses[otherProcesses[0]?.site ?? ''] ?? [];
+  const successors = otherProcesses.map(({ homeNode }, i) => ({
+    name: `${lostSite}-${PROCESSES_PER_SITE + i + 1}`,
+    site: lostSite,
+    homeNode,
+  }));
+
+  const sites = Object.keys(layout.witnesses);
+  return {
+    ...layout,
+    witnesses: { ...layout.witnesses, [lostSite]: otherWitnesses },
+    processes: sites.flatMap((site) => (site === lostSite ? successors : otherProcesses)),
+  };
+}
+
+/** Returns whether the process with this name has taken over a lost site. */
+export function isSuccessorName(processName: string): boolean {
+  const processNumber = Number(processName.split('-').at(-1));
+  return processNumber > PROCESSES_PER_SITE;
+}
+
 /** Splits the nodes into the witnesses that belong only to this site, and all other nodes. */
 export function separateSiteNodes(
   layout: LedgerLayout,

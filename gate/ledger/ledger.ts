@@ -6,7 +6,7 @@
  * ./layout.ts defines where they run.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { makeScratchDirectory, NodeStartError, removeLabDirectory, TcpProxy } from 'aethel-chaos/plugin';
@@ -14,7 +14,12 @@ import type { Death } from 'aethel-chaos/plugin';
 import { waitForAll } from '../util/errors.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import { reserveFreePorts } from '../cluster/processes/free-ports.ts';
-import { createLedgerLayout, type LedgerLayout, type ProcessPlacement } from './layout.ts';
+import {
+  createLayoutAfterTakeover,
+  createLedgerLayout,
+  type LedgerLayout,
+  type ProcessPlacement,
+} from './layout.ts';
 import { LedgerProcess } from './ledger-process.ts';
 
 export interface LedgerOptions {
@@ -67,9 +72,12 @@ const OWNER_ONLY_FILE_MODE = 0o600;
 export class Ledger {
   /** A temporary directory with the log files, and with a subdirectory for each site and for the operator. */
   readonly directory = makeScratchDirectory('ledger');
-  readonly layout: LedgerLayout;
+  /** The current layout, which changes when a site is taken over. */
+  layout: LedgerLayout;
   /** The processes in the order of the layout, followed by the processes that were added later. */
-  readonly processes: LedgerProcess[] = [];
+  processes: LedgerProcess[] = [];
+  /** This list also has the processes of a lost site, and its successors before they have taken over. */
+  readonly #allProcesses: LedgerProcess[] = [];
   readonly #options: LedgerOptions;
   readonly #links: NodeLink[] = [];
 
@@ -102,38 +110,57 @@ export class Ledger {
    * @param nodeNames The nodes to which the process connects.
    */
   async addProcess(placement: ProcessPlacement, nodeNames: readonly string[]): Promise<LedgerProcess> {
-    const { program = DEFAULT_PROGRAM, hasLowPriority = false } = this.#options;
-    const { name, site } = placement;
-
-    const [port = 0] = await reserveFreePorts(1);
-    const nodeUrls = await Promise.all(
-      nodeNames.map((nodeName) => this.#createLink(placement.homeNode, nodeName)),
-    );
-    const siteDirectory = path.join(this.directory, site);
-    const serveArgs = [
-      'serve',
-      '--dir',
-      siteDirectory,
-      '--site',
-      site,
-      '--port',
-      String(port),
-      '--nodes',
-      ...nodeUrls,
-    ];
-
-    const newProcess = new LedgerProcess({
-      ...placement,
-      port,
-      onDeath: this.#options.onDeath,
-      hasLowPriority,
-      args: [program, ...serveArgs, ...this.#nodeTokenArgs],
-      env: this.#env,
-      token: readFileSync(path.join(siteDirectory, 'token'), 'utf8').trim(),
-      logFile: path.join(this.directory, `${name}.log`),
-    });
+    const siteDirectory = path.join(this.directory, placement.site);
+    const newProcess = await this.#createProcess(placement, nodeNames, ['serve', '--dir', siteDirectory]);
     this.processes.push(newProcess);
     return newProcess;
+  }
+
+  /** Copies the site's archive to a directory that survives the loss of the site. */
+  backUpArchive(site: string): void {
+    const archive = path.join(this.directory, site, 'archive');
+    const backup = this.#getArchiveBackup(site);
+    mkdirSync(backup, { recursive: true });
+    // A file with the extension `.part` is still being written, and is about to be renamed.
+    if (existsSync(archive))
+      cpSync(archive, backup, { recursive: true, filter: (file) => !file.endsWith('.part') });
+  }
+
+  removeSiteDirectory(site: string): void {
+    rmSync(path.join(this.directory, site), { recursive: true, force: true });
+  }
+
+  /**
+   * Creates the two processes that take over a lost site, but does not start them. The first runs the command
+   * `take-over` with the backup of the archive. The second can start when that command has created the new directory.
+   */
+  async createSuccessors(site: string): Promise<readonly [LedgerProcess, LedgerProcess]> {
+    const newLayout = createLayoutAfterTakeover(this.layout, site);
+    const witnessNames = newLayout.witnesses[site] ?? [];
+    const [first, second] = newLayout.processes.filter((placement) => placement.site === site);
+    if (first === undefined || second === undefined)
+      throw new RangeError(`the ledger has no site named ${site}`);
+
+    const newDirectory = this.#getSuccessorDirectory(site);
+    const otherSiteUrls = this.processes.filter((other) => other.site !== site).map(({ url }) => url);
+    const takeoverArgs = [
+      ['take-over', '--yes', '--dir', path.join(this.directory, 'operator'), '--site-dir', newDirectory],
+      ['--other-sites', ...otherSiteUrls],
+      ['--archives', this.#getArchiveBackup(site)],
+    ].flat();
+    return [
+      await this.#createProcess(first, witnessNames, takeoverArgs),
+      await this.#createProcess(second, witnessNames, ['serve', '--dir', newDirectory]),
+    ];
+  }
+
+  /** Puts the successors in the place of the lost site's processes. Those are not stopped. */
+  adoptSuccessors(site: string, successors: readonly LedgerProcess[]): void {
+    this.layout = createLayoutAfterTakeover(this.layout, site);
+    const candidates = [...this.processes, ...successors];
+    this.processes = this.layout.processes.flatMap(({ name }) =>
+      candidates.filter((other) => other.name === name),
+    );
   }
 
   /** Blocks the links from each process to the nodes that its home node is cut off from, and opens all other links. */
@@ -182,7 +209,7 @@ export class Ledger {
 
   /** Kills the processes and removes all files. This method may be called more than once. */
   async close(): Promise<void> {
-    await Promise.all(this.processes.map((ledgerProcess) => ledgerProcess.kill()));
+    await Promise.all(this.#allProcesses.map((ledgerProcess) => ledgerProcess.kill()));
     await Promise.all(this.#links.map(({ proxy }) => proxy.close()));
     removeLabDirectory(this.directory);
   }
@@ -222,10 +249,51 @@ export class Ledger {
     await waitForAll(this.processes.map((ledgerProcess) => ledgerProcess.waitUntilServing(signal)));
   }
 
-  /** Writes one site's export to a file. Returns the path of that file, and of the site's archive if there is one. */
+  /** @param commandArgs The command and its directories. The site, the port and the nodes are added to them. */
+  async #createProcess(
+    placement: ProcessPlacement,
+    nodeNames: readonly string[],
+    commandArgs: readonly string[],
+  ): Promise<LedgerProcess> {
+    const { program = DEFAULT_PROGRAM, hasLowPriority = false } = this.#options;
+    const { name, site } = placement;
+
+    const [port = 0] = await reserveFreePorts(1);
+    const nodeUrls = await Promise.all(
+      nodeNames.map((nodeName) => this.#createLink(placement.homeNode, nodeName)),
+    );
+    const siteArgs = ['--site', site, '--port', String(port), '--nodes', ...nodeUrls];
+
+    const newProcess = new LedgerProcess({
+      ...placement,
+      port,
+      onDeath: this.#options.onDeath,
+      hasLowPriority,
+      args: [program, ...commandArgs, ...siteArgs, ...this.#nodeTokenArgs],
+      env: this.#env,
+      token: readFileSync(path.join(this.directory, 'operator', 'token'), 'utf8').trim(),
+      logFile: path.join(this.directory, `${name}.log`),
+    });
+    this.#allProcesses.push(newProcess);
+    return newProcess;
+  }
+
+  #getArchiveBackup(site: string): string {
+    return path.join(this.directory, `${site}-archive-backup`);
+  }
+
+  #getSuccessorDirectory(site: string): string {
+    return path.join(this.directory, `${site}-successor`);
+  }
+
+  /** Writes one site's export to a file. Returns the path of that file, and the paths of the site's archives. */
   async #exportSite(site: string, siteProcesses: readonly LedgerProcess[]): Promise<readonly string[]> {
     const exportFile = path.join(this.directory, `${site}.jsonl`);
-    const archiveDirectory = path.join(this.directory, site, 'archive');
+    const archiveDirectories = [
+      path.join(this.directory, site, 'archive'),
+      this.#getArchiveBackup(site),
+      path.join(this.#getSuccessorDirectory(site), 'archive'),
+    ];
 
     // Some processes may be down or may respond with an error, so the first valid export is used.
     const responses = await Promise.all(
@@ -235,7 +303,7 @@ export class Ledger {
     const validExport = responses.find((text) => text.startsWith('{"payload"'));
     writeFileSync(exportFile, validExport ?? '');
 
-    return existsSync(archiveDirectory) ? [exportFile, archiveDirectory] : [exportFile];
+    return [exportFile, ...archiveDirectories.filter(existsSync)];
   }
 
   /** Starts a proxy to the target node, and returns the URL at which a process reaches that node through the proxy. */

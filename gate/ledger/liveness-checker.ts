@@ -157,12 +157,14 @@ function listSpansWithQuorum(site: string, sources: HistorySources): readonly Ti
 function listExcusedSpans(site: string, { payments, reachability }: HistorySources): readonly TimeSpan[] {
   const firstPaymentAt = payments.firstSteadyPaymentAt;
   const lastPaymentAt = payments.lastSteadyPaymentAt;
-  const witnessNames = payments.layout?.witnesses[site] ?? [];
-  const placements = (payments.layout?.processes ?? []).filter((placement) => placement.site === site);
-  const processes = placements.map((placement) => ({
-    homeNodeName: placement.homeNode,
-    downtimes: listDowntimes(placement, payments),
-  }));
+  const listProcessesAt = (time: number): readonly ProcessAvailability[] => {
+    const placements =
+      payments.getLayoutAt(time)?.processes.filter((placement) => placement.site === site) ?? [];
+    return placements.map((placement) => ({
+      homeNodeName: placement.homeNode,
+      downtimes: listDowntimes(placement, payments),
+    }));
+  };
 
   // The site can gain or lose its quorum only at these times.
   const connectivityChangeTimes = reachability
@@ -171,10 +173,11 @@ function listExcusedSpans(site: string, { payments, reachability }: HistorySourc
   const recoveryTimes = reachability.faults.all
     .map(({ recoveredAt }) => recoveredAt)
     .filter((time) => time > firstPaymentAt);
-  const processChangeTimes = processes
+  const processChangeTimes = [...listProcessesAt(firstPaymentAt), ...listProcessesAt(lastPaymentAt)]
     .flatMap(({ downtimes }) => downtimes)
     .flatMap(({ from, to }) => [from, to]);
-  const changeTimes = [...connectivityChangeTimes, ...recoveryTimes, ...processChangeTimes]
+  const takeoverTimes = payments.takeover === null ? [] : [payments.takeover.time];
+  const changeTimes = [...connectivityChangeTimes, ...recoveryTimes, ...processChangeTimes, ...takeoverTimes]
     .filter((time) => time < lastPaymentAt)
     .sort((a, b) => a - b);
 
@@ -182,7 +185,8 @@ function listExcusedSpans(site: string, { payments, reachability }: HistorySourc
   return changeTimes.flatMap((from, i) => {
     const to = changeTimes[i + 1] ?? lastPaymentAt;
     const midpoint = (from + to) / 2;
-    if (hasQuorum(processes, witnessNames, reachability, midpoint)) return [];
+    const witnessNames = payments.getLayoutAt(midpoint)?.witnesses[site] ?? [];
+    if (hasQuorum(listProcessesAt(midpoint), witnessNames, reachability, midpoint)) return [];
     return [{ from, to: to + RECOVERY_GRACE_MS }];
   });
 }

@@ -12,6 +12,8 @@ import type { Call, Op } from 'aethel-chaos/plugin';
 import { LongText, ShortText } from '../history-fields.ts';
 
 const MAX_LIST_LENGTH = 1_000;
+/** A site that stays cut off for a whole session of the demo loses about 20,000 payments. */
+const MAX_LOST_PAYMENTS = 50_000;
 const MS_PER_SECOND = 1_000;
 
 function createListSchema<T extends z.ZodType>(itemSchema: T) {
@@ -57,6 +59,8 @@ const PaymentResultSchema = z.strictObject({
   hash: ShortText.optional(),
   /** When the ledger claims to have accepted the payment (`accepted_at`), in milliseconds since the epoch. */
   finalMs: z.number().optional(),
+  /** The name of the process that has sent the result. Histories from version 2.0 do not have this field. */
+  responder: ShortText.optional(),
 });
 export type PaymentResult = z.infer<typeof PaymentResultSchema>;
 
@@ -70,6 +74,33 @@ export const PAY_CALL = defineCall('ledger.pay', {
 /** A decided transfer from the ledger's exports. `sequence` is the number of the entry that has decided it. */
 export const RecordedTransfer = z.object({ ...TRANSFER_FIELDS, outcome: ShortText, sequence: z.number() });
 export type RecordedTransfer = z.infer<typeof RecordedTransfer>;
+
+/** A payment that a site had settled, and that the ledger lists as lost after the takeover of that site. */
+const LostPayment = z.strictObject({ id: ShortText, amount: z.number() });
+export type LostPayment = z.infer<typeof LostPayment>;
+
+/** The steps of a site-loss drill (./site-loss-drill.ts), in their order. */
+const DrillEvent = z.discriminatedUnion('step', [
+  z.strictObject({ step: z.literal('lost'), site: ShortText }),
+  /** The operator has started the command `take-over`. */
+  z.strictObject({ step: z.literal('commanded') }),
+  z.strictObject({
+    step: z.literal('taken-over'),
+    site: ShortText,
+    /** The number of the old site's last entry that the takeover has kept. */
+    lastKeptEntry: z.number(),
+    /** The number of the old site's newest entry that the other site had read before the command. */
+    newestKnownEntry: z.number(),
+  }),
+  /** The old site can reach the other nodes again. */
+  z.strictObject({ step: z.literal('returned') }),
+  /** All processes of the old site report that they have stopped. */
+  z.strictObject({ step: z.literal('stopped'), reason: LongText }),
+  z.strictObject({
+    step: z.literal('listed'),
+    lostPayments: z.array(LostPayment).max(MAX_LOST_PAYMENTS).readonly(),
+  }),
+]);
 
 export const LEDGER_EVENTS = {
   /** The ledger has started. */
@@ -112,6 +143,8 @@ export const LEDGER_EVENTS = {
     'process',
     z.strictObject({ name: ShortText, state: z.enum(['killed', 'frozen', 'wrong-clock', 'started']) }),
   ),
+
+  drill: defineEvent('ledger', 'drill', DrillEvent),
 
   /** One page of the decided transfers that the ledger's exports and archives contain at the end of the run. */
   recorded: defineEvent('ledger', 'recorded', createListSchema(RecordedTransfer)),

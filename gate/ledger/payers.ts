@@ -23,6 +23,7 @@ import type { LatticeCluster } from '../cluster/cluster.ts';
 import { LoopGroup } from '../loops.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
 import { FaultWindows } from '../fault-windows.ts';
+import { DrillTracker, type DrillResult } from './drill-tracker.ts';
 import { Gateway } from './gateway.ts';
 import { areFullyPartitioned } from './layout.ts';
 import {
@@ -35,6 +36,7 @@ import {
 } from './operations.ts';
 import type { LedgerProcess, AccountsReport, PaymentResultWithReceipt } from './ledger-process.ts';
 import { Ledger } from './ledger.ts';
+import { SiteLossDrill } from './site-loss-drill.ts';
 
 export interface PayersOptions {
   /** The path of the ledger's main module. The default is ledger/main.ts of this repository. */
@@ -116,6 +118,8 @@ export class Payers {
   /** Measures time limits, without counting the time in which an overloaded machine gave the nodes no CPU. */
   readonly #clock = new UnstarvedClock();
   readonly #recentTransfers: Transfer[] = [];
+  readonly #drillTracker = new DrillTracker();
+  #drill: SiteLossDrill | null = null;
   #transferCount = 0;
   #hasReadFinalState = false;
 
@@ -138,6 +142,7 @@ export class Payers {
       areFullyPartitioned(faultWindows.all, nodeA, nodeB, Number.MAX_VALUE);
     lab.history.addListener((op) => {
       this.#clock.add(op);
+      this.#drillTracker.add(op);
       faultWindows.add(op);
       if (FAULT_EVENT.is(op)) ledger.applyPartitions(arePartitionedNow);
     });
@@ -199,6 +204,61 @@ export class Payers {
     const results = await this.#getGateway(transfer).pay([transfer], purpose, firstProcess);
     const result: PaymentResultWithReceipt = results[0] ?? { outcome: 'pending' };
     return { ...transfer, ...result };
+  }
+
+  /** The site-loss drill of this ledger, or null if none has begun. */
+  get drill(): SiteLossDrill | null {
+    return this.#drill;
+  }
+
+  /** The figures of that drill so far. */
+  get drillResult(): DrillResult | null {
+    return this.#drill === null ? null : this.#drillTracker.result;
+  }
+
+  /**
+   * Begins the drill in which this site is lost. Call this just before the site is cut off or destroyed.
+   *
+   * @throws If a drill has already begun. After a takeover both sites share their nodes, so no second site can be lost.
+   */
+  beginDrill(site: string): SiteLossDrill {
+    if (this.#drill !== null) throw new Error(`the ledger has already lost the site ${this.#drill.site}`);
+    this.#drill = new SiteLossDrill(this.#lab, this, site);
+    return this.#drill;
+  }
+
+  /** Directs the payers of a lost site to the processes that have taken it over. */
+  switchToSuccessors(site: string, successors: readonly [LedgerProcess, ...LedgerProcess[]]): void {
+    for (const oldProcess of this.ledger.processes) {
+      if (oldProcess.site === site) this.reports.delete(oldProcess.name);
+    }
+    this.ledger.adoptSuccessors(site, successors);
+    this.gateways.find((gateway) => gateway.site === site)?.replaceProcesses(successors);
+  }
+
+  /** Starts an honest payer who sends each payment to this process first, and retries through the site's gateway. */
+  startPayingAt(target: LedgerProcess): void {
+    const content = { from: HONEST_ACCOUNTS[2], to: HONEST_ACCOUNTS[3], amount: MIN_STEADY_AMOUNT };
+    this.#clientLoops.startLoop(INTERVALS_MS.steadyPayment, 0, async () => {
+      if (this.gateways.every(canTakePayments)) void this.pay(target.site, content, undefined, target);
+    });
+  }
+
+  /**
+   * Repeats a check until it returns something other than null, and returns that result.
+   *
+   * @param description Names what is awaited, for the error message.
+   * @throws LimitExceededError, with the result of `describeState`, if the time for a recovery has passed.
+   */
+  async waitFor<T>(
+    description: string,
+    check: () => Promise<T | null>,
+    describeState: () => string,
+    intervalMs = RECOVERY_POLL_INTERVAL_MS,
+  ): Promise<T> {
+    const result = await this.#pollWithRecoveryLimit(check, intervalMs);
+    if (result === null) throw new LimitExceededError(description, RECOVERY_LIMIT_MS, describeState());
+    return result;
   }
 
   /** Kills or freezes a process, and records that in the history. */
@@ -322,9 +382,11 @@ export class Payers {
         if (canTakePayments(gateway)) this.#sendSteadyPayments(gateway);
       });
     }
-    for (const target of this.ledger.processes) {
+    // A takeover replaces processes, so each loop looks its process up by position.
+    for (const index of this.ledger.processes.keys()) {
       startLoop(INTERVALS_MS.report, async () => {
-        await this.#fetchAndRecordReport(target);
+        const target = this.ledger.processes[index];
+        if (target !== undefined) await this.#fetchAndRecordReport(target);
       });
     }
     startLoop(INTERVALS_MS.overspend, async () => {
@@ -440,20 +502,14 @@ export class Payers {
    */
   async #waitForArchives(): Promise<void> {
     let responsesWithAlarm: readonly string[] = [];
-    const result = await this.#pollWithRecoveryLimit(async () => {
+    const checkAlarms = async (): Promise<true | null> => {
       const responses = await Promise.all(
         this.ledger.processes.map((target) => target.sendRequest('/health')),
       );
       responsesWithAlarm = responses.filter(hasAlarm);
       return responsesWithAlarm.length === 0 ? true : null;
-    });
-
-    if (result === null)
-      throw new LimitExceededError(
-        "the ledger's alarms to end",
-        RECOVERY_LIMIT_MS,
-        responsesWithAlarm.join('; '),
-      );
+    };
+    await this.waitFor("the ledger's alarms to end", checkAlarms, () => responsesWithAlarm.join('; '));
   }
 
   /**
@@ -494,9 +550,12 @@ export class Payers {
   }
 
   /** Repeats a check until it returns something other than null. Returns null if the time for a recovery has passed. */
-  #pollWithRecoveryLimit<T>(check: () => Promise<T | null>): Promise<T | null> {
+  #pollWithRecoveryLimit<T>(
+    check: () => Promise<T | null>,
+    everyMs = RECOVERY_POLL_INTERVAL_MS,
+  ): Promise<T | null> {
     return poll(check, {
-      everyMs: RECOVERY_POLL_INTERVAL_MS,
+      everyMs,
       budgetMs: RECOVERY_LIMIT_MS,
       signal: this.#lab.signal,
       time: this.#clock.createStopwatch(this.#lab),
@@ -509,7 +568,8 @@ export class Payers {
     options: { readonly isFinal?: true } = {},
   ): Promise<AccountsReport | null> {
     const report = await target.fetchReport();
-    if (report === null) {
+    // A takeover may have replaced the process during the request.
+    if (report === null || !this.ledger.processes.includes(target)) {
       this.reports.delete(target.name);
       return null;
     }
@@ -549,6 +609,7 @@ export class Payers {
     }
 
     const problem = exitCode === 0 ? null : getLogTail(output);
+    if (problem === null && this.#drill?.isTakenOver) await this.#drill.listLostPayments(exportPaths);
     history.add(LEDGER_EVENTS.audit.createOp({ problem }));
   }
 

@@ -8,7 +8,12 @@
  */
 import { CallTracker } from 'aethel-chaos/plugin';
 import type { Op, InferOp, Violation } from 'aethel-chaos/plugin';
-import { createLedgerLayout, type LedgerLayout } from './layout.ts';
+import {
+  createLayoutAfterTakeover,
+  createLedgerLayout,
+  isSuccessorName,
+  type LedgerLayout,
+} from './layout.ts';
 import { LEDGER_EVENTS, parseTransferId, toPayment } from './operations.ts';
 import type { Payment, RecordedTransfer, Transfer } from './operations.ts';
 
@@ -26,11 +31,25 @@ export interface TransferCalls {
 /** The status and the balances that a process has reported. `at` is the time of the report. */
 type BalanceReport = InferOp<typeof LEDGER_EVENTS.balances>['value'] & { readonly at: number };
 
+/** The takeover of a lost site. `layout` is the ledger's layout from `time` on. */
+interface Takeover {
+  readonly site: string;
+  readonly time: number;
+  /** The old site's entries with higher numbers are abandoned. */
+  readonly lastKeptEntry: number;
+  readonly newestKnownEntry: number;
+  readonly layout: LedgerLayout;
+}
+
 export class PaymentHistory {
   /** The initial balance of each account, by the account's name. */
   initialBalances: ReadonlyMap<string, number> = new Map();
-  /** This is null until the ledger has started. */
+  /** The layout with which the ledger has started. It is null until then. */
   layout: LedgerLayout | null = null;
+  /** This is null unless a site has been taken over. */
+  takeover: Takeover | null = null;
+  /** The decisions in entries that the takeover has abandoned. No other field of this class counts them. */
+  readonly abandonedPayments: Payment[] = [];
   /** The interval of the "steady" payments, which are sent at a fixed rate. It is 0 if the history does not have it. */
   steadyPaymentIntervalMs = 0;
   /** When the first steady payment was sent, or Infinity if there is none. */
@@ -87,6 +106,8 @@ export class PaymentHistory {
       this.layout = createLedgerLayout(op.value.nodes);
       this.steadyPaymentIntervalMs = op.value.payEveryMs ?? 0;
     }
+    if (LEDGER_EVENTS.drill.is(op) && op.value.step === 'taken-over')
+      this.#addTakeover({ ...op.value, time: op.time });
     if (LEDGER_EVENTS.process.is(op)) this.processEvents.push(op);
     if (LEDGER_EVENTS.balances.is(op)) this.#addReport({ ...op.value, at: op.time });
     if (LEDGER_EVENTS.recorded.is(op)) this.recordedTransfers.push(...op.value);
@@ -95,6 +116,41 @@ export class PaymentHistory {
     const completedCall = this.#callTracker.add(op);
     const payment = toPayment(op, completedCall);
     if (payment !== null) this.#addPayment(payment);
+  }
+
+  /** Returns the layout at this time, or null if the ledger has not started. */
+  getLayoutAt(time: number): LedgerLayout | null {
+    return this.takeover !== null && time >= this.takeover.time ? this.takeover.layout : this.layout;
+  }
+
+  #addTakeover(takeover: Omit<Takeover, 'layout'>): void {
+    if (this.layout === null) return;
+    this.takeover = { ...takeover, layout: createLayoutAfterTakeover(this.layout, takeover.site) };
+
+    for (const calls of this.callsByTransferId.values()) {
+      if (calls.decidedCall !== undefined && this.#isAbandoned(calls.decidedCall)) {
+        this.abandonedPayments.push(calls.decidedCall);
+        delete calls.decidedCall;
+      }
+      for (const [content, refusedCall] of calls.refusedCallsByContent) {
+        if (this.#isAbandonedRefusal(refusedCall, calls)) calls.refusedCallsByContent.delete(content);
+      }
+    }
+  }
+
+  #isFromOldSite({ id, responder = '' }: Payment): boolean {
+    return parseTransferId(id).site === this.takeover?.site && !isSuccessorName(responder);
+  }
+
+  #isAbandoned(payment: Payment): boolean {
+    return this.#isFromOldSite(payment) && (payment.entry ?? 0) > (this.takeover?.lastKeptEntry ?? Infinity);
+  }
+
+  /** The old site may have refused a transfer because it had used the id in an abandoned entry. */
+  #isAbandonedRefusal(payment: Payment, { decidedCall }: TransferCalls): boolean {
+    const lastKeptEntry = this.takeover?.lastKeptEntry ?? Infinity;
+    const isIdUsedInKeptEntry = (decidedCall?.entry ?? Infinity) <= lastKeptEntry;
+    return this.#isFromOldSite(payment) && !isIdUsedInKeptEntry;
   }
 
   /** Takes a payment when its call begins, and again when its call ends. */
@@ -142,11 +198,13 @@ export class PaymentHistory {
     if (outcome === 'archived') this.counts.archived += 1;
     if (outcome === 'id-reused') {
       this.counts.reused += 1;
-      calls.refusedCallsByContent.set(formatTransferContent(payment), payment);
+      if (!this.#isAbandonedRefusal(payment, calls))
+        calls.refusedCallsByContent.set(formatTransferContent(payment), payment);
     }
 
     const isDecided = payment.entry !== undefined;
-    if (isDecided) this.#addDecision(payment, calls);
+    if (this.#isAbandoned(payment)) this.abandonedPayments.push(payment);
+    else if (isDecided) this.#addDecision(payment, calls);
   }
 
   /** Remembers the first decision for an id, and compares each later decision with the first. */

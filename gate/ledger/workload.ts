@@ -25,6 +25,7 @@ import { type GateContext, getOrCreateContext } from '../context.ts';
 import { OptInClaim } from '../settings.ts';
 import { waitForMoreWrites } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
+import { DRILL_ACTIONS, findDrillAction } from './drill-actions.ts';
 import { createLedgerLayout, MIN_LEDGER_NODES } from './layout.ts';
 import { LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import { replaceWipedWitnesses } from './operator.ts';
@@ -32,6 +33,7 @@ import { PauseTracker } from './pause-tracker.ts';
 import { PAYMENTS_PAGE } from './payments-page.ts';
 import { Payers } from './payers.ts';
 import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
+import { takeoverChecker } from './takeover-checker.ts';
 
 /**
  * The history records a fault when the fault is fully active, which may be after its first effect. The measurement of
@@ -57,9 +59,12 @@ interface LedgerSession {
 export function createLedgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
-    claims: { ledger: OptInClaim },
-    actions: PROCESS_FAULTS,
-    createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
+    claims: { ledger: OptInClaim, takeover: OptInClaim },
+    actions: { ...PROCESS_FAULTS, ...DRILL_ACTIONS },
+    createCheckers: (claims) => [
+      ...('ledger' in claims ? LEDGER_CHECKERS : []),
+      ...('takeover' in claims ? [takeoverChecker] : []),
+    ],
     // A lane is a row in the timeline of a run's report. `f` is the name under which the history records a payment.
     lanes: [createOutcomeLane(PAY_CALL.f)],
     summaryPage: PAYMENTS_PAGE,
@@ -108,15 +113,28 @@ function createLedgerClients(
     beginChapter: (chapter) => startLedgerIfClaimed(chapter.claims),
     endChapter: () => stopLedger(true),
 
-    /** Looks up the process fault that a scenario's step names in `action`. Returns null if there is no such fault. */
+    /** Looks up the process fault or the step of a drill that `action` names. Returns null if there is none. */
     findAction({ action, nodes, fields }) {
       const fault = findProcessFault(action);
-      if (fault === null) return null;
+      const drillAction = findDrillAction(action);
+      if (fault === null && drillAction === null) return null;
 
       const hasProcessAtEachNode = nodes.every((node) => homeNodeNames.includes(node));
       const unsupportedReason = hasProcessAtEachNode
-        ? (explainUnsuitableCluster(context) ?? fault.unsupportedReason)
+        ? (explainUnsuitableCluster(context) ?? fault?.unsupportedReason ?? null)
         : `${action} needs the claim \`ledger\`, and one of node1 to node4`;
+
+      if (fault === null) {
+        const performDrillStep = async (): Promise<void> => {
+          if (session === null) return;
+
+          const { payers } = session;
+          const site =
+            payers.ledger.layout.processes.find(({ homeNode }) => nodes.includes(homeNode))?.site ?? '';
+          await drillAction?.perform(payers.drill ?? payers.beginDrill(site), { context, payers, fields });
+        };
+        return { unsupportedReason, perform: performDrillStep };
+      }
 
       /** Injects the fault into the processes at the given nodes, and heals them when the step's duration is over. */
       const perform = async (waitForStepDuration: () => Promise<void>): Promise<void> => {

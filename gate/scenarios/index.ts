@@ -15,6 +15,7 @@ import { ledgerSampleScenario, ledgerFailuresScenario, ledgerRandomScenario } fr
 import { maliciousMemberScenario } from './malicious-member.ts';
 import { randomFaultsScenario } from './random-faults.ts';
 import { createRollingUpgradeScenario } from './rolling-upgrade.ts';
+import { siteLossScenario, siteReturnScenario } from './site-loss.ts';
 
 /** The scenarios of the quick gate, which runs unless the user requests the full gate. */
 const QUICK_GATE_NAMES = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
@@ -65,6 +66,8 @@ export const GATE: readonly GateEntry[] = [
   // These scenarios run the ledger, our sample payment application, which needs all the CPU time of two cores. Each
   // gets a new cluster, because earlier scenarios leave busy processes behind in a shared one.
   { scenario: ledgerSampleScenario },
+  { scenario: siteLossScenario },
+  { scenario: siteReturnScenario },
   { scenario: pairsSampleScenario },
 ];
 

@@ -629,6 +629,20 @@ export const MUTANTS: readonly Mutant[] = [
     scenario: 'ledger',
     caughtBy: 'money-kept',
   },
+  {
+    name: 'the ledger lists no payment as lost',
+    promise: null,
+    edits: [{ point: 'ledger-lost-payments', code: () => "return 'kept';" }],
+    scenario: 'site-loss',
+    caughtBy: 'money-kept',
+  },
+  {
+    name: 'a site of the ledger pays on after it was taken over',
+    promise: null,
+    edits: [{ point: 'ledger-fenced-site', code: () => 'return false;' }],
+    scenario: 'site-return',
+    caughtBy: 'takeover',
+  },
 ];
 
 /** Neither answers nor refuses writes until it reaches enough members. @param need code that gives their number */

@@ -178,6 +178,13 @@ export class Draft {
       case 'configure':
         stateChanges = toSiteConfig({ order, signature });
         break;
+      case 'fence': {
+        const { lost_site, lost_epoch, successor_key } = order;
+        if (lost_site === state.site) return 'a site cannot fence itself off';
+        const otherFences = (state.fences ?? []).filter((fence) => fence.lost_site !== lost_site);
+        stateChanges = { fences: [...otherFences, { lost_site, lost_epoch, successor_key }] };
+        break;
+      }
     }
 
     this.state = { ...state, ...stateChanges, orders: order.number, lastOrder: signature };

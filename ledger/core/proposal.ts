@@ -13,7 +13,7 @@ import type { Book } from './book.ts';
 import { Draft } from './draft.ts';
 import { sum } from './schema.ts';
 import type { Operation, Outcome, Transfer } from './schema.ts';
-import { getChannel, MAX_OPEN_REQUESTS, listGrantsInTransit } from './state.ts';
+import { findFence, getChannel, MAX_OPEN_REQUESTS, listGrantsInTransit } from './state.ts';
 
 /** A transfer that has been submitted, but has no outcome yet. */
 export interface PendingTransfer {
@@ -28,7 +28,7 @@ export interface ProposalContext {
   readonly book: Book;
   /** The books of all other sites. */
   readonly peers: readonly Book[];
-  /** The books of the peers that currently respond to requests. */
+  /** The books of the peers that currently respond to requests. A peer that is fenced off is never among them. */
   readonly reachablePeers: readonly Book[];
   /** The transfers to decide, oldest first. None of their ids has been used in the chain. */
   readonly pendingTransfers: Iterable<PendingTransfer>;
@@ -78,9 +78,15 @@ class DraftBuilder {
   }
 }
 
+/** Lists the peers with which money may be exchanged. A recovery may abandon the latest entries of a fenced peer. */
+function listUnfencedPeers({ book, peers }: ProposalContext): readonly Book[] {
+  return peers.filter((peer) => findFence(book.state, peer.state) === undefined);
+}
+
 /** Credits the grants that peers have made to this site. */
-function addCredits(builder: DraftBuilder, { book, peers }: ProposalContext): void {
-  for (const peer of peers) {
+function addCredits(builder: DraftBuilder, context: ProposalContext): void {
+  const { book } = context;
+  for (const peer of listUnfencedPeers(context)) {
     const peerName = peer.state.site;
     for (const grant of listGrantsInTransit(peer.state, book.state)) {
       // A grant is credited only if it belongs to the oldest open request. The request may be missing from this book,
@@ -140,7 +146,7 @@ function addGrants(
   const { draft } = builder;
   const siteName = context.book.state.site;
 
-  for (const peer of context.peers) {
+  for (const peer of listUnfencedPeers(context)) {
     const peerName = peer.state.site;
     for (const request of getChannel(peer.state, siteName).requests) {
       const { number, account } = request;

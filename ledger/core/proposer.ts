@@ -41,6 +41,11 @@ export interface Register {
 
 export const BLANK_REGISTER: Register = { promised: '', accepted: null, restoration: '' };
 
+/**
+ * The highest possible ballot. A takeover makes the witnesses of a lost site promise it, so that they never vote again.
+ */
+export const FINAL_BALLOT = '9999999999999999.9999999999999999';
+
 /** The result of reading a register at its witness. */
 export interface RegisterReading {
   readonly register: Register;

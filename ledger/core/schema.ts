@@ -74,6 +74,16 @@ export const Genesis = z
   );
 export type Genesis = z.infer<typeof Genesis>;
 
+/** The operator's declaration that a site is lost, as another site records it. */
+export const Fence = z.strictObject({
+  lost_site: SiteName,
+  /** The epoch in which the site was lost. See `SiteState.epoch` in state.ts. */
+  lost_epoch: z.int().min(0),
+  /** The key with which the site is to continue. It lets a second takeover notice that a first one is under way. */
+  successor_key: PublicKey,
+});
+export type Fence = z.infer<typeof Fence>;
+
 /** The fields that every order has. The orders to one site are numbered from 1, so that no order is executed twice. */
 const commonOrderFields = { site: SiteName, number: PositiveInteger };
 
@@ -87,6 +97,8 @@ const commonOrderFields = { site: SiteName, number: PositiveInteger };
  *   the old witnesses vote on it. The new witnesses vote from the next entry on.
  * - `recover` replaces the key and witnesses of a site whose witnesses are lost. Here the new witnesses already vote on
  *   the entry that contains the order. That entry follows the entry whose hash is `after`.
+ * - `fence` declares another site lost. This site then exchanges no money with that site until a `recover` order has
+ *   begun a later epoch there. Processes of the lost site stop when they read the order.
  */
 export const Order = z.discriminatedUnion('type', [
   z.strictObject({
@@ -115,6 +127,7 @@ export const Order = z.discriminatedUnion('type', [
     incarnations: Incarnations,
     after: Hash,
   }),
+  z.strictObject({ type: z.literal('fence'), ...commonOrderFields, ...Fence.shape }),
 ]);
 export type Order = z.infer<typeof Order>;
 
@@ -236,6 +249,11 @@ export function parseDecidingSite(id: string): string {
 export function parseDeadlineMs(id: string): number {
   const [, deadlineSeconds] = id.split('.', 2);
   return 1_000 * Number(deadlineSeconds);
+}
+
+/** Parses the header of an entry that has been verified. */
+export function parseEntryHeader({ header }: SealedEntry): EntryHeader {
+  return JSON.parse(header) as EntryHeader;
 }
 
 export function isSameTransfer(a: Transfer, b: Transfer): boolean {

@@ -11,7 +11,7 @@
  * - A *witness* is a lattice node that votes on a site's entries. It stores its vote in one key, its *register*. The
  *   register is *lost* if the node loses data.
  * - An *order* is a signed command of the operator. The order `recover` gives a site new witnesses and registers, and
- *   begins a new *epoch*.
+ *   begins a new *epoch*. Before that, the operator *fences* the lost site off, which stops its processes.
  *
  * The voting follows Paxos. A process takes a *ballot*, a number that outranks the earlier ballots of its rivals. Once
  * a quorum (a majority) of the witnesses has promised to refuse lower ballots, the process is *prepared* and may
@@ -29,10 +29,11 @@ import { createInitialSnapshots, Book, type RetainedEntry, type BookSnapshot } f
 import { CLOCK_TOLERANCE_MS, WitnessClocks, type ClockReport, type ClockVerdict } from './clocks.ts';
 import { Draft } from './draft.ts';
 import { createProposal, type PendingTransfer } from './proposal.ts';
-import { Proposer, type RegisterCall, type RegisterReading } from './proposer.ts';
+import { FINAL_BALLOT, Proposer, type RegisterCall, type RegisterReading } from './proposer.ts';
 import { isConfigurationEntry, isRecoveryEntry } from './schema.ts';
 import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.ts';
-import { getChannel, getFirstIncarnation, getQuorumSize, type SiteState } from './state.ts';
+import { findFence, getChannel, getFirstIncarnation, getQuorumSize, isKeyFromRecovery } from './state.ts';
+import type { SiteState } from './state.ts';
 
 export interface SiteDependencies {
   /** The ledger's initial configuration. */
@@ -99,12 +100,13 @@ export type SiteEffect =
  * - `incomplete`: The site's chain has an entry that the process cannot read or apply.
  * - `wrong-clock`: The process's clock disagrees with the witnesses' clocks, or is far behind the time of the chain.
  * - `no-key`: The process lacks the private key that the chain requires.
+ * - `fenced`: The operator has declared the site lost, and other processes continue it or are about to.
  * - `forked`: The chain has continued with different entries than this process has. It never decides payments again.
  */
 export type SiteStatus =
   | { readonly status: 'serving' }
   | {
-      readonly status: 'starting' | 'paused' | 'incomplete' | 'wrong-clock' | 'no-key' | 'forked';
+      readonly status: 'starting' | 'paused' | 'incomplete' | 'wrong-clock' | 'no-key' | 'fenced' | 'forked';
       readonly reason: string;
     };
 
@@ -189,6 +191,8 @@ export class Site {
   #isLastWriter = false;
   /** The sequence number at which the chain has forked, or null if it has not forked. */
   #forkSequence: number | null = null;
+  /** The latest epoch in which a witness has promised `FINAL_BALLOT`, or -1 if there is none. */
+  #lastClosedEpoch = -1;
   /** Since when there has been work for a new entry. The value is Infinity while there is no work. */
   #workPendingSince = Infinity;
   /** The last time at which there was work. */
@@ -216,8 +220,25 @@ export class Site {
     return this.#pendingTransfers.size;
   }
 
+  /** Whether the operator has declared this site lost, so that this process must neither vote nor respond to payers. */
+  get isFenced(): boolean {
+    const state = this.book?.state;
+    if (state === undefined) return false;
+
+    const isFencedByWitness = this.#lastClosedEpoch >= state.epoch;
+    const isFencedByPeer = [...this.books.values()].some(
+      (peer) => findFence(peer.state, state) !== undefined,
+    );
+    // mutation point: ledger-fenced-site
+    return isFencedByWitness || isFencedByPeer || this.#isReplaced(state);
+  }
+
   /** Returns whether the site responds to requests for money, as far as this process knows. */
   isReachable(site: string): boolean {
+    const peerState = this.books.get(site)?.state;
+    if (peerState !== undefined && this.book !== undefined && findFence(this.book.state, peerState))
+      return false;
+
     const readCount = this.#readsWithoutResponse.get(site) ?? 0;
     return readCount < MAX_READS_WITHOUT_RESPONSE;
   }
@@ -255,6 +276,7 @@ export class Site {
         reason: `This process knows no site named ${this.name}. Check --site, or add the site with \`add-site\`.`,
       };
 
+    if (this.isFenced) return { status: 'fenced', reason: this.#describeFence(state) };
     if (this.#forkSequence !== null) {
       const reason =
         `The nodes store a different version of entry ${this.#forkSequence} than this process has, ` +
@@ -366,6 +388,22 @@ export class Site {
     return { status: 'wrong-clock', reason: `The last entry is dated ${seconds} s in the future. ${remedy}` };
   }
 
+  /** Returns whether the process has read a recovery of its site, and has not been given the new key. */
+  #isReplaced(state: SiteState): boolean {
+    return isKeyFromRecovery(state) && !this.#dependencies.hasKey(state.key);
+  }
+
+  #describeFence(state: SiteState): string {
+    const cause = `The operator has declared the site ${this.name} lost, so this process decides no more payments.`;
+    const remedy =
+      'Payments that it settled while it was cut off may be lost. Switch it off, keep its archive, and list those ' +
+      'payments with `npm run ledger -- lost`.';
+    const keyHint = this.#isReplaced(state)
+      ? ` If this process is meant to continue the site, copy the key file for ${state.key} into its --dir.`
+      : '';
+    return `${cause} ${remedy}${keyHint}`;
+  }
+
   #describeLostVotes({ witnesses }: SiteState): string {
     const lostCount = this.proposer.lostRegisterNames.length;
     const canRestore = witnesses.length - lostCount >= getQuorumSize(witnesses.length);
@@ -398,6 +436,9 @@ export class Site {
         this.#missingSequence = input.sequence;
         return;
       case 'answered': {
+        if (input.reading?.register.promised === FINAL_BALLOT)
+          this.#lastClosedEpoch = Math.max(this.#lastClosedEpoch, parseRegisterEpoch(input.acceptor));
+
         const reading = this.#ignoreLossKnownToOrder(input.acceptor, input.reading);
         this.proposer.handleCallResult(input.acceptor, reading, now);
         return;
@@ -582,7 +623,10 @@ export class Site {
     this.#workPendingSince = Infinity;
     this.proposer.handleChainAdvanced(book.state.head.hash);
     this.#effects.push({ type: 'advanced', entry });
-    if (!book.isAtCheckpoint) return;
+    // A recovery gets a checkpoint at once. The nodes may still receive entries and checkpoints of the lost site, and
+    // the checkpoint of the new epoch brings any process that has followed those back to the valid branch.
+    const needsCheckpoint = book.isAtCheckpoint || entry === null || isRecoveryEntry(entry);
+    if (!needsCheckpoint) return;
 
     // A transfer can no longer be decided if its id now counts as used. That happens if a loaded checkpoint has skipped
     // the entry that decided it, or if the id has become too old for the book to remember.
@@ -618,6 +662,12 @@ export class Site {
     const isRecovering = orderDraft !== null && orderDraft.state.epoch > book.state.epoch;
     const votingState = isRecovering ? orderDraft.state : book.state;
     this.#setWitnesses(book.genesis, votingState);
+    if (!isRecovering && this.isFenced) {
+      proposer.releaseBallot();
+      this.#pendingTransfers.clear();
+      this.#workPendingSince = Infinity;
+      return;
+    }
     if (proposer.proposal !== null) return;
 
     // `getEntryTime` returns null if the last entry is dated in the future, which release 2.0 could cause. A recovery
@@ -812,8 +862,12 @@ export class Site {
 }
 
 /** Returns the name of a witness's register. Each recovery of a site begins a new epoch, with new registers. */
-function formatRegisterName(epoch: number, witness: string): string {
+export function formatRegisterName(epoch: number, witness: string): string {
   return `${epoch}/${witness}`;
+}
+
+function parseRegisterEpoch(registerName: string): number {
+  return Number(registerName.slice(0, registerName.indexOf('/')));
 }
 
 /** Selects, among entries with the same sequence number, the entries that may belong to the chain with this state. */

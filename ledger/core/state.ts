@@ -6,7 +6,7 @@
  * An order is a signed administrative command of the ledger's operator. An `Exchange` is a numbered request or grant of
  * money between two sites.
  */
-import type { Exchange, Genesis, Order, SignedOrder } from './schema.ts';
+import type { Exchange, Fence, Genesis, Order, SignedOrder } from './schema.ts';
 
 /**
  * A site may have at most this many open requests for money to one peer (another site). The peer therefore needs to
@@ -41,6 +41,8 @@ export interface SiteState {
   readonly issued: number;
   /** The `add-site` orders that this site has executed. */
   readonly added: readonly SignedAddSiteOrder[];
+  /** The latest `fence` order against each other site. The field is missing until the first such order. */
+  readonly fences?: readonly Fence[];
   readonly channels: readonly Channel[];
   /** The earlier segments whose transfer ids the site still remembers, oldest first. See `Segment`. */
   readonly segments: readonly Segment[];
@@ -90,6 +92,31 @@ export function listGrantsInTransit(donor: SiteState, requester: SiteState): rea
   const lastCreditedNumber = getChannel(requester, donor.site).credited;
   const { grants } = getChannel(donor, requester.site);
   return grants.filter((grant) => grant.number > lastCreditedNumber);
+}
+
+/** Finds the order with which a site has fenced off the lost site. A fence ends when the lost site is recovered. */
+export function findFence(
+  { fences = [] }: { readonly fences?: readonly Fence[] | undefined },
+  lostSite: Pick<SiteState, 'site' | 'epoch'>,
+): Fence | undefined {
+  return fences.find((fence) => fence.lost_site === lostSite.site && fence.lost_epoch >= lostSite.epoch);
+}
+
+/**
+ * Returns whether a site's chain has every step on which the peer's chain builds: the grants that the peer has
+ * credited, and the requests that the peer has granted. Continuing a chain that lacks one would create or destroy
+ * money.
+ */
+export function hasAllExchangesOfPeer(state: SiteState, peerState: SiteState): boolean {
+  const ownChannel = getChannel(state, peerState.site);
+  const peerChannel = getChannel(peerState, state.site);
+  const requestCount = ownChannel.credited + ownChannel.requests.length;
+  return peerChannel.credited <= ownChannel.granted && peerChannel.granted <= requestCount;
+}
+
+/** Returns whether the site has its current key from a `recover` order. */
+export function isKeyFromRecovery({ authority }: SiteState): boolean {
+  return authority?.order.type === 'recover';
 }
 
 /** Returns the sequence number of the oldest entry that the site still remembers. */

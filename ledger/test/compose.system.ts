@@ -17,14 +17,17 @@ interface Answer {
 
 const TRANSFERS = integerFromEnv('TRANSFERS', 50_000);
 const BATCH = 1_000;
-const ports = await reserveFreePorts(4);
-const [north = 0, south = 0, north2 = 0] = ports;
+const ports = await reserveFreePorts(5);
+const [north = 0, south = 0, north2 = 0, , successor = 0] = ports;
 const env = {
   ...process.env,
   AETHEL_TAG: 'ledger-test',
   AETHEL_PORTS: '0',
   ...Object.fromEntries(
-    ['NORTH_1', 'SOUTH_1', 'NORTH_2', 'SOUTH_2'].map((name, i) => [`LEDGER_${name}_PORT`, `${ports[i]}`]),
+    ['NORTH_1', 'SOUTH_1', 'NORTH_2', 'SOUTH_2', 'NORTH_3'].map((name, i) => [
+      `LEDGER_${name}_PORT`,
+      `${ports[i]}`,
+    ]),
   ),
 };
 const FILES = ['docker-compose.yml', 'compose/ledger.yml', 'ledger/test/subnet.yml'];
@@ -129,6 +132,21 @@ it(`settles ${TRANSFERS} transfers within its memory limits, starts again, and i
   expect(report).toContain(`bia ${200_000 + sent}\n`);
 }, 7_200_000);
 
+it('takes over the destroyed north with one command, and then pays from its share', async () => {
+  expect(() => compose('up', '--detach', 'north-3')).toThrow();
+  expect(compose('logs', 'take-over-north')).toContain('does not seem to be lost');
+
+  docker(['kill', ...['node-1', 'node-2', 'north-1-1', 'north-2-1'].map((name) => `${PROJECT}-${name}`)]);
+  const commandedAt = performance.now();
+  compose('up', '--detach', 'north-3');
+  await untilServing([successor]);
+  process.stderr.write(`the takeover took ${Math.round(performance.now() - commandedAt)} ms\n`);
+
+  // This is Bia's whole balance, so the new north needs the old north's share and the south's.
+  const wholeBalance = { ...transferOf('north', 'all', 200_000 + TRANSFERS), from: 'bia', to: 'ana' };
+  expect(await pay(successor, [wholeBalance])).toMatchObject([{ outcome: 'settled' }]);
+});
+
 function transferOf(site: string, name: string, amount: number) {
   return { id: `${site}.${Math.floor(Date.now() / 1_000) + 40}.${name}`, from: 'ana', to: 'bia', amount };
 }
@@ -140,8 +158,8 @@ async function pay(port: number, transfers: readonly object[]): Promise<readonly
   return ((await answer.json()) as { readonly transfers: readonly Answer[] }).transfers;
 }
 
-async function untilServing(): Promise<void> {
-  for (const port of ports) {
+async function untilServing(processPorts = ports.slice(0, 4)): Promise<void> {
+  for (const port of processPorts) {
     const isServing = () =>
       fetch(`http://127.0.0.1:${port}/health`).then(
         ({ ok }) => ok || null,

@@ -56,7 +56,8 @@ export class GossipBatcher {
 
   /**
    * Returns whether the cluster is so busy that the pause is at its upper limit, or has repeatedly been there. The
-   * current pause alone is not enough: on a saturated machine, records arrive in bursts, and the pause drops in between.
+   * current pause alone is not enough: on a saturated machine, records arrive in bursts, and the pause drops in
+   * between.
    */
   isSaturated(now: number): boolean {
     const isAtMaxPause = this.#pauseMs >= this.#options.maxPauseMs;

@@ -1,0 +1,221 @@
+/**
+ * Performs the drill "lose a data centre" on the ledger, our sample payment system, as ledger/README.md tells an
+ * operator to. The gate and the demo both use it. Their nemesis cuts off or destroys the site's nodes, and this class
+ * does what concerns the ledger's processes and their operator.
+ *
+ * The steps are `Payers.beginDrill`, then either `destroySite` or `keepPayingAtOldSite`, then `takeOver`, and, if the
+ * old site was only cut off, `waitForOldSiteToStop` after the heal. ./drill-tracker.ts reads the results from the
+ * history.
+ */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { z } from 'zod';
+import { LimitExceededError, type InferOp, type RunContext } from 'aethel-chaos/plugin';
+import { getLogTail } from '../util/errors.ts';
+import { parseJsonOrText } from '../util/json.ts';
+import type { Gateway } from './gateway.ts';
+import type { Ledger } from './ledger.ts';
+import type { LedgerProcess } from './ledger-process.ts';
+import { LEDGER_EVENTS, type LostPayment } from './operations.ts';
+
+/** The part of the class `Payers` (./payers.ts) that a drill uses. That class documents the members. */
+interface DrillPayers {
+  readonly ledger: Ledger;
+  readonly gateways: readonly Gateway[];
+  stopProcess(target: LedgerProcess, state: 'killed'): Promise<void>;
+  startPayingAt(target: LedgerProcess): void;
+  switchToSuccessors(site: string, successors: readonly [LedgerProcess, LedgerProcess]): void;
+  waitFor<T>(
+    description: string,
+    check: () => Promise<T | null>,
+    describeState: () => string,
+    intervalMs?: number,
+  ): Promise<T>;
+}
+
+type DrillEvent = InferOp<typeof LEDGER_EVENTS.drill>['value'];
+
+/** The lines that `take-over` prints as it proceeds. A drill can kill the command right after any of them. */
+const PROGRESS_PATTERNS = {
+  check: /^Checking whether/m,
+  witnesses: /^Fenced \w+ off/m,
+  sites: /exchanges no more money/,
+  recovery: /is taken over, and continues after entry (\d+)/,
+};
+export type TakeoverStep = keyof typeof PROGRESS_PATTERNS;
+export const TAKEOVER_STEPS = Object.keys(PROGRESS_PATTERNS) as [TakeoverStep, ...TakeoverStep[]];
+
+const LOST_PAYMENT_PATTERN = /^lost: (\S+), (\d+) centavos/gm;
+const LOST_TOTALS_PATTERN = /^\d+ of the \d+ settled payments in the receipts are lost, with \d+ centavos$/m;
+const FencedHealth = z.object({ status: z.literal('fenced'), reason: z.string() });
+
+/** The steps of the command follow each other within milliseconds, so its output is checked very often. */
+const OUTPUT_POLL_INTERVAL_MS = 10;
+
+export class SiteLossDrill {
+  readonly site: string;
+  readonly #lab: RunContext;
+  readonly #payers: DrillPayers;
+  readonly #oldProcesses: readonly LedgerProcess[];
+  #isTakenOver = false;
+
+  /** Use `Payers.beginDrill`, which makes sure that the lost payments are listed at the end of the run. */
+  constructor(lab: RunContext, payers: DrillPayers, site: string) {
+    this.#lab = lab;
+    this.#payers = payers;
+    this.site = site;
+    this.#oldProcesses = payers.ledger.processes.filter((candidate) => candidate.site === site);
+
+    // An operator backs the archive up regularly. The drill makes the last backup just before the loss.
+    payers.ledger.backUpArchive(site);
+    this.#record({ step: 'lost', site });
+  }
+
+  get isTakenOver(): boolean {
+    return this.#isTakenOver;
+  }
+
+  /** Kills the site's processes, and deletes their directory with the key and the archive. */
+  async destroySite(): Promise<void> {
+    await Promise.all(this.#oldProcesses.map((target) => this.#payers.stopProcess(target, 'killed')));
+    this.#payers.ledger.removeSiteDirectory(this.site);
+  }
+
+  /** Starts a payer who has not heard of the takeover, and sends each payment to the old site first. */
+  keepPayingAtOldSite(): void {
+    const [oldProcess] = this.#oldProcesses;
+    if (oldProcess !== undefined) this.#payers.startPayingAt(oldProcess);
+  }
+
+  /**
+   * Runs the command `take-over`, and directs the payers to the new site. Resolves when both new processes serve.
+   *
+   * @param interruptAfter The step after which the command is killed once, and then repeated.
+   * @throws LimitExceededError if the new site does not serve in time.
+   */
+  async takeOver(interruptAfter?: TakeoverStep): Promise<readonly LedgerProcess[]> {
+    const { ledger } = this.#payers;
+    const newestKnownEntry = await this.#fetchNewestKnownEntry();
+    const newProcesses = await ledger.createSuccessors(this.site);
+    const [command, secondProcess] = newProcesses;
+
+    if (interruptAfter !== undefined) {
+      await this.#startCommand(command);
+      await this.#waitForOutput(command, interruptAfter);
+      this.#lab.reportProgress(`the command is killed after its step "${interruptAfter}"`);
+      await command.kill();
+    }
+    await this.#startCommand(command);
+    const [, lastKeptEntry] = await this.#waitForOutput(command, 'recovery');
+    await this.#waitUntilServing(command);
+
+    // The checkers must learn which entries are abandoned before any response of the new site is recorded.
+    this.#record({
+      step: 'taken-over',
+      site: this.site,
+      lastKeptEntry: Number(lastKeptEntry),
+      newestKnownEntry,
+    });
+    this.#payers.switchToSuccessors(this.site, newProcesses);
+    this.#isTakenOver = true;
+
+    await secondProcess.start();
+    await this.#waitUntilServing(secondProcess);
+    return newProcesses;
+  }
+
+  /**
+   * Waits until all processes of the old site report that they are fenced off. Call this when the cut has healed.
+   *
+   * @throws LimitExceededError if a process keeps running.
+   */
+  async waitForOldSiteToStop(): Promise<void> {
+    this.#record({ step: 'returned' });
+
+    let responses: readonly string[] = [];
+    const reason = await this.#payers.waitFor(
+      `the old processes of ${this.site} to stop`,
+      async () => {
+        responses = await Promise.all(this.#oldProcesses.map((target) => target.sendRequest('/health')));
+        const reasons = responses.map((text) => FencedHealth.safeParse(parseJsonOrText(text)).data?.reason);
+        return reasons.includes(undefined) ? null : (reasons[0] ?? null);
+      },
+      () => responses.join('; '),
+    );
+    this.#record({ step: 'stopped', reason });
+  }
+
+  /**
+   * Gives all receipts that the site's payers have received to the command `lost`, and records its list.
+   *
+   * @param sources The exports and archives of the ledger. By default, a new export is taken.
+   * @throws LimitExceededError if the command cannot check every receipt.
+   */
+  async listLostPayments(sources?: readonly string[]): Promise<readonly LostPayment[]> {
+    const { ledger, gateways } = this.#payers;
+    // The receipts are saved first, so that none is newer than the export.
+    const receipts = gateways.find(({ site }) => site === this.site)?.receipts ?? [];
+    const receiptFile = path.join(ledger.directory, 'receipts.jsonl');
+    writeFileSync(receiptFile, receipts.map((receipt) => JSON.stringify(receipt)).join('\n'));
+
+    let output = '';
+    await this.#payers.waitFor(
+      'the command `lost` to check all receipts',
+      async () => {
+        const paths = sources ?? (await ledger.exportEntries());
+        ({ output } = await ledger.runCommand(['lost', ...paths, '--receipts', receiptFile]));
+        return LOST_TOTALS_PATTERN.test(output) ? true : null;
+      },
+      () => getLogTail(output),
+    );
+
+    const lostPayments = [...output.matchAll(LOST_PAYMENT_PATTERN)].map(([, id = '', amount]) => ({
+      id,
+      amount: Number(amount),
+    }));
+    this.#record({ step: 'listed', lostPayments });
+    return lostPayments;
+  }
+
+  /** Returns the number of the lost site's newest entry that any process of another site has read. */
+  async #fetchNewestKnownEntry(): Promise<number> {
+    const otherProcesses = this.#payers.ledger.processes.filter(({ site }) => site !== this.site);
+    const reports = await Promise.all(otherProcesses.map((target) => target.fetchReport()));
+    const chains = reports.flatMap((report) => report?.sites.filter(({ name }) => name === this.site) ?? []);
+    return Math.max(0, ...chains.map(({ sequence }) => sequence));
+  }
+
+  async #startCommand(command: LedgerProcess): Promise<void> {
+    this.#lab.reportProgress(`the operator takes over ${this.site}`);
+    this.#record({ step: 'commanded' });
+    await command.start();
+  }
+
+  #waitForOutput(command: LedgerProcess, step: TakeoverStep): Promise<RegExpExecArray> {
+    const description = `the command take-over to finish its step "${step}"`;
+    const findLine = async (): Promise<RegExpExecArray | null> => {
+      const match = PROGRESS_PATTERNS[step].exec(command.log);
+      const hasFailed = match === null && command.pid === null;
+      if (hasFailed) throw new LimitExceededError(description, 0, getLogTail(command.log));
+      return match;
+    };
+    return this.#payers.waitFor(
+      description,
+      findLine,
+      () => getLogTail(command.log),
+      OUTPUT_POLL_INTERVAL_MS,
+    );
+  }
+
+  async #waitUntilServing(target: LedgerProcess): Promise<void> {
+    await this.#payers.waitFor(
+      `${target.name} to serve`,
+      async () => ((await target.fetchReport())?.status === 'serving' ? true : null),
+      () => getLogTail(target.log),
+    );
+  }
+
+  #record(event: DrillEvent): void {
+    this.#lab.history.add(LEDGER_EVENTS.drill.createOp(event));
+  }
+}

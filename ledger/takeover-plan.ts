@@ -1,0 +1,213 @@
+/**
+ * Checks the preconditions for the takeover of a lost site, and changes nothing. ./takeover.ts carries the plan out.
+ *
+ * A site's *witnesses* are the nodes that vote on its payments. The *successor* is the process that continues the site.
+ * It has a new directory with a new key, and that key identifies the takeover when the command is repeated.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Logger } from 'winston';
+import { ChainStore } from './chain-store.ts';
+import type { ConfigDirectory } from './config-directory.ts';
+import type { Fence } from './core/schema.ts';
+import { findFence, getQuorumSize, type SiteState } from './core/state.ts';
+import { fetchIdentity, fetchLivePeerIds, NodeClients } from './node-clients.ts';
+import type { NodeIdentity, NodeClientsOptions } from './node-clients.ts';
+import { Service } from './service.ts';
+import type { LedgerSigner } from './signer.ts';
+import type { SiteClient, SiteReport } from './site-client.ts';
+
+export interface TakeoverDependencies {
+  readonly signer: LedgerSigner;
+  /** The successor's directory, which need not exist yet. */
+  readonly siteDirectory: ConfigDirectory;
+  /** Processes of the other sites. There may be several for one site. */
+  readonly siteClients: readonly SiteClient[];
+  readonly logger: Logger;
+}
+
+export interface TakeoverOptions {
+  /** The name of the lost site. */
+  readonly site: string;
+  /** The nodes that become the site's witnesses. */
+  readonly nodes: Required<NodeClientsOptions>;
+  /** Whether to continue although the site seems alive, or although another takeover is under way. */
+  readonly isForced: boolean;
+}
+
+export type TakeoverPlan =
+  /** An earlier run of the command has recovered the site with the successor's key. */
+  | { readonly type: 'recovered' }
+  | {
+      readonly type: 'needed';
+      /** The lost site, as far as the nodes have its chain. */
+      readonly state: SiteState;
+      readonly newWitnesses: readonly NodeIdentity[];
+      /** One serving process of each other site. */
+      readonly otherSites: readonly OtherSite[];
+    };
+
+export interface OtherSite {
+  readonly client: SiteClient;
+  readonly report: SiteReport;
+}
+
+/** No site has this name. A process with it follows the chains of all sites, and never votes or writes. */
+const OBSERVER_NAME = '-';
+const WITNESS_COUNT = { min: 3, max: 7 };
+/** Right after a failure, the nodes have not noticed it yet, and the other sites may be paused for a moment. */
+const PRECONDITION_PATIENCE_MS = 5_000;
+const PRECONDITION_RETRY_DELAY_MS = 250;
+
+/** @throws If a precondition does not hold. The message says what to do. */
+export async function planTakeover(
+  dependencies: TakeoverDependencies,
+  options: TakeoverOptions,
+): Promise<TakeoverPlan> {
+  const { signer, siteDirectory } = dependencies;
+  const { urls, token, fetch } = options.nodes;
+
+  const lookups = await Promise.allSettled(urls.map((url) => fetchIdentity(url, token, fetch)));
+  const nodeErrors = lookups.flatMap((lookup) =>
+    lookup.status === 'rejected' ? [lookup.reason as Error] : [],
+  );
+  const respondingUrls = urls.filter((_url, index) => lookups[index]?.status === 'fulfilled');
+  if (respondingUrls.length === 0) throw nodeErrors[0];
+
+  const nodes = new NodeClients({ urls: respondingUrls, token, fetch });
+  const states = await readSiteStates(dependencies, nodes);
+  const state = states.find(({ site }) => site === options.site);
+  if (state === undefined) {
+    const siteNames = states.map(({ site }) => site).join(', ');
+    throw new Error(`The ledger has no site named ${options.site}. Its sites are ${siteNames}.`);
+  }
+
+  const successorKey = siteDirectory.findSuccessorKey();
+  const fences = states.flatMap((otherState) => findFence(otherState, state) ?? []);
+  const hasCurrentKey = successorKey !== null && siteDirectory.findPrivateKey(state.key) !== undefined;
+  if (hasCurrentKey && fences.length === 0) return { type: 'recovered' };
+  checkSuccessorDirectory(siteDirectory, state, hasCurrentKey);
+
+  if (nodeErrors[0] !== undefined) throw nodeErrors[0];
+  const newWitnesses = lookups.flatMap((lookup) => (lookup.status === 'fulfilled' ? [lookup.value] : []));
+  checkNewWitnesses(newWitnesses);
+
+  const chainStore = new ChainStore(signer, nodes, state.site);
+  await Promise.all(nodes.clients.map((client) => chainStore.checkWriteAccess(client)));
+
+  // Once the site is fenced off, it cannot pay again even if its nodes return. The takeover must then be completed.
+  const isFenced = fences.length > 0 || (await chainStore.hasClosedRegister(state));
+  if (!isFenced && !options.isForced) await retryBriefly(() => checkWitnessesAreLost(state, options));
+
+  const otherSiteNames = states.map(({ site }) => site).filter((name) => name !== state.site);
+  const otherSites = await retryBriefly(() => findOtherSites(dependencies, otherSiteNames));
+  for (const { report } of otherSites) checkNoOtherTakeover(findFence(report, state), successorKey, options);
+  return { type: 'needed', state, newWitnesses, otherSites };
+}
+
+/**
+ * Two takeovers of one site could both succeed on different witnesses, and would then both spend the site's money.
+ *
+ * @param fence The order with which another site has already fenced off the lost site, if there is one.
+ * @throws If that order names a different successor.
+ */
+export function checkNoOtherTakeover(
+  fence: Fence | undefined,
+  successorKey: string | null,
+  { site, isForced }: TakeoverOptions,
+): void {
+  if (fence === undefined || fence.successor_key === successorKey || isForced) return;
+  throw new Error(
+    `Another takeover of ${site} has begun, with the key ${fence.successor_key}. Repeat that command with its ` +
+      '--site-dir. If that directory is lost too, and that command has ended, add --force.',
+  );
+}
+
+async function readSiteStates(
+  { signer, siteDirectory, logger }: TakeoverDependencies,
+  nodes: NodeClients,
+): Promise<readonly SiteState[]> {
+  const observer = new Service(
+    { signer, nodes, directory: siteDirectory, logger },
+    { site: OBSERVER_NAME, archiveDirectory: siteDirectory.archivePath },
+  );
+  await observer.readAllChains();
+  return Array.from(observer.site.books.values(), ({ state }) => state);
+}
+
+/** The successor must not have a key that the site has had before, because a restored copy of the site has it too. */
+function checkSuccessorDirectory(directory: ConfigDirectory, state: SiteState, hasCurrentKey: boolean): void {
+  if (!hasCurrentKey && directory.isUnusedBySite()) return;
+  throw new Error(
+    `${directory.path} has been the directory of a site before, and cannot take over ${state.site}. Set --site-dir ` +
+      `to a new directory, and pass ${directory.archivePath} as --archives.`,
+  );
+}
+
+function checkNewWitnesses(witnesses: readonly NodeIdentity[]): void {
+  const distinctCount = new Set(witnesses.map(({ peerId }) => peerId)).size;
+  if (distinctCount < witnesses.length)
+    throw new Error('Two URLs in --nodes lead to the same node. Name each node once.');
+
+  const { min, max } = WITNESS_COUNT;
+  if (distinctCount < min || distinctCount > max)
+    throw new Error(`A site needs ${min} to ${max} witnesses, but --nodes names ${distinctCount}.`);
+}
+
+/** Guards against naming the wrong site. A site whose witnesses are in contact with the other nodes is not lost. */
+async function checkWitnessesAreLost(
+  { site, witnesses }: SiteState,
+  { nodes }: TakeoverOptions,
+): Promise<void> {
+  const liveIdsPerNode = await Promise.all(
+    nodes.urls.map((url) => fetchLivePeerIds(url, nodes.token, nodes.fetch)),
+  );
+  const liveIds = new Set(liveIdsPerNode.flat());
+  const liveCount = witnesses.filter((witness) => liveIds.has(witness)).length;
+  if (liveCount < getQuorumSize(witnesses.length)) return;
+
+  throw new Error(
+    `The site ${site} does not seem to be lost: ${liveCount} of its ${witnesses.length} witness nodes are running. ` +
+      'Check --site. If only its processes have failed, start them again. If their key is lost as well, add --force.',
+  );
+}
+
+async function findOtherSites(
+  { signer, siteClients }: TakeoverDependencies,
+  siteNames: readonly string[],
+): Promise<readonly OtherSite[]> {
+  const reports = await Promise.all(siteClients.map((client) => client.fetchReport()));
+  const processes = siteClients.flatMap((client, index) => {
+    const report = reports[index];
+    return report?.ledger === signer.genesisHash ? [{ client, report }] : [];
+  });
+
+  return siteNames.map((name) => {
+    const siteProcesses = processes.filter(({ report }) => report.name === name);
+    const otherSite = siteProcesses.find(({ report }) => report.status === 'serving') ?? siteProcesses[0];
+    if (otherSite === undefined)
+      throw new Error(
+        `No process of the site ${name} responds at --other-sites. Every other site must stop exchanging money with ` +
+          'the lost site, so name a running process of each.',
+      );
+
+    const { status, reason, fences } = otherSite.report;
+    if (fences === undefined)
+      throw new Error(`The site ${name} runs release 2.0. Upgrade its processes first.`);
+    if (status !== 'serving')
+      throw new Error(`The site ${name} must be serving, but it is ${status}. ${reason}`);
+    return otherSite;
+  });
+}
+
+/** Repeats a check for a few seconds while it throws, and then throws its last error. */
+async function retryBriefly<T>(check: () => Promise<T>): Promise<T> {
+  const giveUpAt = performance.now() + PRECONDITION_PATIENCE_MS;
+  while (true) {
+    try {
+      return await check();
+    } catch (error) {
+      if (performance.now() >= giveUpAt) throw error;
+      await sleep(PRECONDITION_RETRY_DELAY_MS);
+    }
+  }
+}
