@@ -22,7 +22,8 @@ const DOUBLE_PAYMENT =
 
 describe('the pitch', () => {
   it('finds the double payment of the original gateway', async () => {
-    const output = await lab(1, [...SWEEP, ...SCOPE_OF_PITCH]);
+    // Several faults reveal the bug. With several jobs, chance decides which of them the finding names.
+    const output = await lab(1, [...SWEEP, ...SCOPE_OF_PITCH, '--jobs', '1']);
 
     expect(output).toContain(
       '\nDuplicate item: payment.submit takes effect twice when the response is lost ' +
