@@ -2,8 +2,8 @@
  * The root component of the control room, which is the demo's web page. Visitors use the page to inject faults into a
  * running cluster, and to watch how the nodes and a payment ledger on top of them react.
  *
- * The page has a header and a main panel with three tabs. Below the main panel are a chart of the traffic and the
- * longest pauses between payments. The controls and the event log are beside it.
+ * The page has a header and a main panel with several tabs. Below the main panel are a chart of the traffic and the
+ * measures of the payment service. The controls and the event log are beside it.
  *
  * This folder holds the page's Preact components. Read room-store.ts next to see how the page gets its data, and
  * page-context.ts to see what all components share.
@@ -22,7 +22,8 @@ import { PageContext } from './page-context.ts';
 import type { PageContextValue } from './page-context.ts';
 import { ENGLISH } from './page-texts.en.ts';
 import { PORTUGUESE } from './page-texts.pt.ts';
-import { LongestPauses } from './longest-pauses.tsx';
+import { LimitsView } from './limits-view.tsx';
+import { ServiceMeasures } from './service-measures.tsx';
 import { useSettings } from './settings.ts';
 import { useRoomState } from './room-store.ts';
 import type { RoomStore } from './room-store.ts';
@@ -35,7 +36,7 @@ import { TrafficChart } from './traffic-chart.tsx';
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE };
 
 /** The tabs of the main panel. The `lattice` tab shows the cluster as a graph. */
-const TABS = ['payments', 'lattice', 'table'] as const;
+const TABS = ['payments', 'lattice', 'table', 'limits'] as const;
 type Tab = (typeof TABS)[number];
 
 interface AppProps {
@@ -44,7 +45,7 @@ interface AppProps {
 
 export function App({ store }: AppProps) {
   // The view is null until the server has sent it, and is stale if the server has been silent for too long.
-  const { view, isStale } = useRoomState(store);
+  const { view: serverView, isStale } = useRoomState(store);
   const settings = useSettings();
   const [activeTab, setActiveTab] = useState<Tab>('payments');
   const [selectedNode, selectNode] = useState<string | null>(null);
@@ -52,6 +53,12 @@ export function App({ store }: AppProps) {
   // While this is true, the visitor can draw a line across the graph to partition the cluster.
   const [isDrawing, setIsDrawing] = useState(false);
   const [commandError, setCommandError] = useState<string | null>(null);
+  // A command counts as running from the click on, although the server reports it a moment later.
+  const [sentCommands, setSentCommands] = useState<readonly Command[]>([]);
+  const view = serverView && {
+    ...serverView,
+    runningCommands: [...serverView.runningCommands, ...sentCommands],
+  };
 
   const texts = TEXTS_BY_LANGUAGE[settings.language];
   const formatter = useMemo(() => createNumberFormatter(settings.language), [settings.language]);
@@ -64,7 +71,9 @@ export function App({ store }: AppProps) {
 
   const sendCommandAndWait = useCallback<RoomStore['sendCommand']>(
     async (command) => {
+      setSentCommands((commands) => [...commands, command]);
       const error = await store.sendCommand(command);
+      setSentCommands((commands) => commands.filter((sent) => sent !== command));
       setCommandError(error);
       return error;
     },
@@ -101,7 +110,8 @@ export function App({ store }: AppProps) {
     sendCommand,
     sendCommandAndWait,
   };
-  const isSearchVisible = activeTab !== 'payments' && view.cluster.nodes.length > LARGE_CLUSTER_THRESHOLD;
+  const isSearchVisible =
+    (activeTab === 'lattice' || activeTab === 'table') && view.cluster.nodes.length > LARGE_CLUSTER_THRESHOLD;
 
   return (
     <PageContext.Provider value={page}>
@@ -115,6 +125,7 @@ export function App({ store }: AppProps) {
                   <button
                     key={tab}
                     type="button"
+                    data-tab={tab}
                     aria-pressed={activeTab === tab}
                     onClick={() => setActiveTab(tab)}
                   >
@@ -129,10 +140,11 @@ export function App({ store }: AppProps) {
             {activeTab === 'lattice' && <Graph isDrawing={isDrawing} endDrawing={endDrawing} />}
             {activeTab === 'payments' && <PaymentsView />}
             {activeTab === 'table' && <TableView />}
+            {activeTab === 'limits' && <LimitsView />}
             {isDrawing && <p class="drawing-hint">{texts.drawHint}</p>}
           </section>
           <TrafficChart />
-          <LongestPauses />
+          <ServiceMeasures />
           <Controls startDrawing={startDrawing} />
           <EventLog />
         </main>

@@ -3,10 +3,11 @@
  * which all nodes return, and the other values (the siblings), which the nodes keep until a later write resolves the
  * conflict.
  */
+import { CommandButton } from './command-button.tsx';
 import { usePage } from './page-context.ts';
 
 export function ConflictCard() {
-  const { view, texts, sendCommand } = usePage();
+  const { view, texts } = usePage();
   const { conflict } = view;
   if (conflict === null) return null;
 
@@ -26,11 +27,7 @@ export function ConflictCard() {
           “{sibling}” <span class="quiet">{texts.siblingNote}</span>
         </p>
       ))}
-      {!isResolved && (
-        <button type="button" class="button" onClick={() => sendCommand({ do: 'settle' })}>
-          {texts.resolveConflictButton}
-        </button>
-      )}
+      {!isResolved && <CommandButton command={{ do: 'settle' }}>{texts.resolveConflictButton}</CommandButton>}
     </div>
   );
 }

@@ -5,10 +5,11 @@
  * A lung is one of a node's two transports, P2P or HTTP. Cutting a lung blocks the traffic on that transport.
  */
 import { useState } from 'preact/hooks';
+import { findRunningFaultCommand } from '../room/command-conflicts.ts';
 import { listActiveFaults } from '../room/reducer.ts';
 import type { CutLung, FaultView } from '../room/model.ts';
 import { listZones } from '../room/zones.ts';
-import type { ZoneView } from '../room/zones.ts';
+import { CommandButton } from './command-button.tsx';
 import { ConflictCard } from './conflict-card.tsx';
 import { usePage } from './page-context.ts';
 import { PartitionForm } from './partition-form.tsx';
@@ -28,12 +29,13 @@ interface ControlsProps {
 
 export function Controls({ startDrawing }: ControlsProps) {
   // `isStale` means that the server has been silent for so long that the view is probably outdated.
-  const { view, texts, selectedNode, sendCommand, isStale } = usePage();
+  const { view, texts, selectedNode, isStale } = usePage();
   const [openForm, setOpenForm] = useState<FormName | null>(null);
 
   const nodeNames = view.cluster.nodes.map((node) => node.name);
   const targetNodes = selectedNode === null ? nodeNames : [selectedNode];
   const activeFaults = listActiveFaults(view);
+  const runningCommand = findRunningFaultCommand(view);
 
   const toggleForm = (form: FormName): void => setOpenForm(openForm === form ? null : form);
   const closeForm = (): void => setOpenForm(null);
@@ -57,14 +59,13 @@ export function Controls({ startDrawing }: ControlsProps) {
             >
               {texts.partitionButton}
             </button>
-            <button
-              type="button"
+            <CommandButton
+              command={{ do: 'heal-all' }}
               class="button is-heal"
               disabled={activeFaults.length === 0}
-              onClick={() => sendCommand({ do: 'heal-all' })}
             >
               {texts.healAllButton}
-            </button>
+            </CommandButton>
           </div>
           <ZoneCutButtons />
           <span class="actions-name" id="actions-data">
@@ -79,9 +80,7 @@ export function Controls({ startDrawing }: ControlsProps) {
             >
               {texts.writeButton}
             </button>
-            <button type="button" class="button" onClick={() => sendCommand({ do: 'conflict' })}>
-              {texts.createConflictButton}
-            </button>
+            <CommandButton command={{ do: 'conflict' }}>{texts.createConflictButton}</CommandButton>
           </div>
         </div>
         {openForm === 'partition' && (
@@ -90,7 +89,12 @@ export function Controls({ startDrawing }: ControlsProps) {
         {openForm === 'write' && <WriteForm nodeNames={nodeNames} close={closeForm} />}
       </fieldset>
       <ConflictCard />
-      <h2 class="panel-title">{texts.activeFaultsHeading}</h2>
+      <div class="panel-head">
+        <h2 class="panel-title">{texts.activeFaultsHeading}</h2>
+        <p class="running-command is-warn" role="status">
+          {runningCommand !== undefined && texts.describeRunningCommand(runningCommand)}
+        </p>
+      </div>
       {activeFaults.length === 0 ? (
         <p class="quiet">{texts.noFaults}</p>
       ) : (
@@ -145,7 +149,7 @@ function NodeSelector({ nodeNames }: { readonly nodeNames: readonly string[] }) 
 
 /** Shows the buttons that cut one lung, or both lungs, of the target nodes. */
 function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string[] }) {
-  const { texts, sendCommand } = usePage();
+  const { texts } = usePage();
   return (
     <>
       <span class="actions-name" id="actions-cut">
@@ -153,14 +157,13 @@ function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string
       </span>
       <div class="button-row" role="group" aria-labelledby="actions-cut">
         {LUNG_CHOICES.map((lung) => (
-          <button
+          <CommandButton
             key={lung}
-            type="button"
+            command={{ do: 'cut', nodes: [...targetNodes], lung }}
             class={`button is-${lung}`}
-            onClick={() => sendCommand({ do: 'cut', nodes: [...targetNodes], lung })}
           >
             {texts.lungButtons[lung]}
-          </button>
+          </CommandButton>
         ))}
       </div>
     </>
@@ -169,9 +172,9 @@ function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string
 
 /** Shows the buttons that kill, freeze or restart a node. They are enabled only if exactly one node is the target. */
 function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string[] }) {
-  const { texts, sendCommand } = usePage();
-  const [targetNode] = targetNodes;
-  const hasSingleTarget = targetNodes.length === 1 && targetNode !== undefined;
+  const { texts } = usePage();
+  const [targetNode = ''] = targetNodes;
+  const hasSingleTarget = targetNodes.length === 1;
 
   return (
     <>
@@ -180,17 +183,9 @@ function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string
       </span>
       <div class="button-row" role="group" aria-labelledby="actions-process">
         {PROCESS_ACTIONS.map((action) => (
-          <button
-            key={action}
-            type="button"
-            class="button"
-            disabled={!hasSingleTarget}
-            onClick={() => {
-              if (hasSingleTarget) sendCommand({ do: action, node: targetNode });
-            }}
-          >
+          <CommandButton key={action} command={{ do: action, node: targetNode }} disabled={!hasSingleTarget}>
             {texts[action]}
-          </button>
+          </CommandButton>
         ))}
       </div>
     </>
@@ -199,12 +194,9 @@ function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string
 
 /** Shows one button for each zone (a site or rack). The button cuts both lungs between the zone and all other nodes. */
 function ZoneCutButtons() {
-  const { view, texts, sendCommand } = usePage();
+  const { view, texts } = usePage();
   const zones = listZones(view.cluster.nodes).filter((zone) => zone.otherNodes.length > 0);
   if (zones.length === 0) return null;
-
-  const isolateZone = (zone: ZoneView): void =>
-    sendCommand({ do: 'partition', groups: [[...zone.nodes], [...zone.otherNodes]], lung: 'both' });
 
   return (
     <>
@@ -213,9 +205,12 @@ function ZoneCutButtons() {
       </span>
       <div class="button-row" role="group" aria-labelledby="actions-zone">
         {zones.map((zone) => (
-          <button key={zone.name} type="button" class="button" onClick={() => isolateZone(zone)}>
+          <CommandButton
+            key={zone.name}
+            command={{ do: 'partition', groups: [[...zone.nodes], [...zone.otherNodes]], lung: 'both' }}
+          >
             {zone.name}
-          </button>
+          </CommandButton>
         ))}
       </div>
     </>
@@ -224,7 +219,7 @@ function ZoneCutButtons() {
 
 /** Shows an active fault with its age, whether its effect has been verified, and a button that heals it. */
 function FaultListItem({ fault }: { readonly fault: FaultView }) {
-  const { store, texts, formatter, sendCommand } = usePage();
+  const { store, texts, formatter } = usePage();
   // `mechanism` describes how the fault is caused. `droppedCount` is the number of packets or chunks of data that the
   // fault has dropped.
   const { means: mechanism, from: injectedAt, dropped: droppedCount } = fault;
@@ -247,13 +242,9 @@ function FaultListItem({ fault }: { readonly fault: FaultView }) {
           )}
         </span>
       </div>
-      <button
-        type="button"
-        class="button is-heal"
-        onClick={() => sendCommand({ do: 'heal', fault: fault.id })}
-      >
+      <CommandButton command={{ do: 'heal', fault: fault.id }} class="button is-heal">
         {texts.healButton}
-      </button>
+      </CommandButton>
     </li>
   );
 }

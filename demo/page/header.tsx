@@ -3,30 +3,22 @@
  * healthy the cluster is. Its buttons start the guided tour, download the audit evidence, and switch the language and
  * the theme.
  */
-import { useState } from 'preact/hooks';
 import type { RoomView } from '../room/model.ts';
 import { groupNodesByState } from '../room/groups.ts';
 import { isResponding } from '../cluster-view.ts';
 import type { NodeView } from '../cluster-view.ts';
+import { CommandButton } from './command-button.tsx';
 import { usePage } from './page-context.ts';
 import type { Settings } from './settings.ts';
 
 export function Header({ settings }: { readonly settings: Settings }) {
-  const { view, texts, isStale, sendCommand, sendCommandAndWait } = usePage();
-  const [isAuditing, setIsAuditing] = useState(false);
+  const { view, texts, isStale } = usePage();
 
   // `view` is the server's latest report of the demo's state. It is stale if the server has been silent for too long.
   const isTourRunning = view.tour?.running === true;
   const hasOutage = listStalledSites(view).length > 0 && !isStale;
   const otherLanguage = settings.language === 'pt' ? 'en' : 'pt';
   const otherTheme = settings.theme === 'dark' ? 'light' : 'dark';
-
-  const auditAndDownloadEvidence = async (): Promise<void> => {
-    setIsAuditing(true);
-    const error = await sendCommandAndWait({ do: 'audit' });
-    setIsAuditing(false);
-    if (error === null) downloadEvidence();
-  };
 
   return (
     <header class={`header${hasOutage ? ' is-down' : ''}`}>
@@ -37,24 +29,15 @@ export function Header({ settings }: { readonly settings: Settings }) {
       </h1>
       <StatusSummary />
       <div class="header-tools">
-        <button
-          type="button"
+        <CommandButton
+          command={{ do: isTourRunning ? 'stop-tour' : 'tour' }}
           class={isTourRunning ? 'button' : 'button is-primary'}
-          disabled={isStale}
-          onClick={() => sendCommand({ do: isTourRunning ? 'stop-tour' : 'tour' })}
         >
           {isTourRunning ? texts.stopTourButton : texts.startTourButton}
-        </button>
-        <button
-          type="button"
-          class="button"
-          disabled={isStale || isTourRunning || isAuditing}
-          onClick={() => {
-            void auditAndDownloadEvidence();
-          }}
-        >
-          {isAuditing ? texts.auditing : texts.evidenceButton}
-        </button>
+        </CommandButton>
+        <CommandButton command={{ do: 'audit' }} onSuccess={downloadEvidence}>
+          {texts.evidenceButton}
+        </CommandButton>
         <button
           type="button"
           class="button is-quiet"

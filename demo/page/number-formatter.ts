@@ -15,6 +15,10 @@ export interface NumberFormatter {
   readonly formatMoney: (cents: number) => string;
   /** Formats an amount in cents as Brazilian reais, without the currency sign. */
   readonly formatAmount: (cents: number) => string;
+  /** Formats a share from 0 to 1 as a percentage with up to two decimal places. */
+  readonly formatPercent: (share: number) => string;
+  /** Formats milliseconds since the epoch as a date and a time in the reader's time zone. */
+  readonly formatDateTime: (epochMs: number) => string;
   /** Formats a duration in a suitable unit, such as `410 ms`, `12.3 s`, `1:02 min` or `1:02:03 h`. */
   readonly formatDuration: (ms: number) => string;
   /** Formats an elapsed time as minutes and seconds, such as `00:12`. */
@@ -28,12 +32,16 @@ export function createNumberFormatter(language: Language): NumberFormatter {
   const oneDecimalFormat = createDecimalFormat(locale, 1);
   const twoDecimalsFormat = createDecimalFormat(locale, 2);
   const currencyFormat = new Intl.NumberFormat(locale, { style: 'currency', currency: 'BRL' });
+  const percentFormat = new Intl.NumberFormat(locale, { style: 'percent', maximumFractionDigits: 2 });
+  const dateTimeFormat = new Intl.DateTimeFormat(locale, { dateStyle: 'medium', timeStyle: 'long' });
 
   return {
     formatCount: (value) => defaultFormat.format(value),
     formatRate: (value) => oneDecimalFormat.format(value),
     formatMoney: (cents) => currencyFormat.format(cents / CENTS_PER_REAL),
     formatAmount: (cents) => twoDecimalsFormat.format(cents / CENTS_PER_REAL),
+    formatPercent: (share) => percentFormat.format(share),
+    formatDateTime: (epochMs) => dateTimeFormat.format(epochMs),
     formatDuration: (ms) => {
       if (ms < 1000) return `${noDecimalsFormat.format(ms)} ms`;
       if (ms < 10_000) return `${twoDecimalsFormat.format(ms / 1000)} s`;

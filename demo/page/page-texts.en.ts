@@ -4,6 +4,7 @@
  * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
  * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
  */
+import type { Command } from '../room/commands.ts';
 import type { CutLung, FaultRequest, LogEntry } from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { NumberFormatter } from './number-formatter.ts';
@@ -41,6 +42,36 @@ export const ENGLISH: PageTexts = {
   lattice: 'Lattice',
   payments: 'Payments',
   table: 'Table',
+  limits: 'Limits',
+  limitsIntroduction: 'This ledger demonstrates resilience. It is not a complete payment system.',
+  limitDescriptions: [
+    {
+      title: 'Every node can read every payment.',
+      explanation: 'Payers, payees and amounts are not hidden from the operators of the nodes.',
+    },
+    {
+      title: 'One token pays from all accounts.',
+      explanation:
+        'Payers sign nothing, and no account can be blocked. A gateway must authenticate the customers.',
+    },
+    {
+      title: 'There are no account statements,',
+      explanation:
+        'and the payee gets no notice. The ledger reports balances, and the outcome of a payment by its id.',
+    },
+    {
+      title: 'An archived payment has no receipt.',
+      explanation: 'Keep the receipt when you get it. Later, only an audit of the archive shows the outcome.',
+    },
+    {
+      title: '“Offline” does not mean offline wallets.',
+      explanation: 'A site pays while it is cut off from the other site, but the payer must reach a site.',
+    },
+    {
+      title: 'Everything here runs on one machine.',
+      explanation: 'The measured times say nothing about real data centres and the networks between them.',
+    },
+  ],
   describeSyncStatus: (stateCount) => (stateCount === 1 ? 'In sync' : `${stateCount} different states`),
   describeNodesUp: (upCount, totalCount) => `${upCount} of ${totalCount} nodes up`,
   activeTransport: {
@@ -86,6 +117,7 @@ export const ENGLISH: PageTexts = {
   resolveConflictButton: 'Resolve it',
   activeFaultsHeading: 'Active faults',
   noFaults: 'None',
+  describeRunningCommand,
   healButton: 'Heal',
   describeDroppedCount: (count) => `${count} dropped`,
   verified: 'verified',
@@ -109,16 +141,54 @@ export const ENGLISH: PageTexts = {
   describeTimeWindow: (seconds) => `last ${seconds} s`,
   describeChart: (settledPerSecond, lateCount) =>
     `Payments per second, last two minutes: ${settledPerSecond} settled, ${lateCount} late`,
-  longestPause: 'Longest pause in payments',
-  longestPauseExplanation: 'The longest time between two settled payments, since the demo began.',
+  measures: {
+    heading: 'Service of this ledger, including all deliberate faults',
+    availability: {
+      label: 'Availability',
+      definition:
+        'The share of the time in which the sites settled payments. A pause of more than 2 s counts as an outage.',
+    },
+    describeTarget: (percentage) => `target ${percentage},\nover months`,
+    latency: {
+      label: 'Median latency',
+      definition: 'The time from the first submission until the payer learns the outcome, with all retries.',
+    },
+    describeOverLimit: (seconds) => ({
+      label: `Beyond ${seconds} s`,
+      definition: `The share of the payments whose outcome the payer did not learn within ${seconds} s.`,
+    }),
+    overLimitNote: 'the limit of Pix',
+    refused: {
+      label: 'Refused by faults',
+      definition:
+        'The share of the payments that expired, or whose money was out of reach. Payers also overspend on purpose.',
+    },
+    describePayerRefusals: (percentage) => `and ${percentage} for\npayers’ errors`,
+    inDoubt: {
+      label: 'In doubt',
+      definition: 'The payments that have had no outcome for more than 2 s. They may still settle.',
+    },
+    inDoubtNote: 'may still settle',
+    expired: {
+      label: 'Expired',
+      definition:
+        'The payments that were sent in time, but that the site did not accept before their deadline.',
+    },
+    expiredNote: 'will never settle',
+    longestPause: { label: 'Longest pause', definition: 'The longest time between two settled payments.' },
+  },
   logHeading: 'Event log',
   paymentsView: {
     describeSituation,
     getSiteName,
     moneyLabel: 'holds',
+    inTransitLabel: 'In transit between the sites',
+    totalLabel: 'Total of all money',
     machinesLabel: 'Nodes and ledger processes',
     sharedNodeNote: 'serves both',
+    directLinkNote: 'direct link',
     cutLinkNote: 'cut',
+    waitingProcessNote: 'waiting',
     formatProcessName: (processNumber) => `ledger ${processNumber}`,
     describeProcessAction: (isKilled) => (isKilled ? 'start this process' : 'kill this process'),
     describeWaitingPayments: (count) => `Not paying: ${count} payments are waiting`,
@@ -150,6 +220,18 @@ export const ENGLISH: PageTexts = {
       'in-time': 'None is accepted after its deadline',
       'payments-go-on': 'No single failure stops a site',
     },
+  },
+  receiptDialog: {
+    outcome: 'Outcome',
+    amount: 'Amount',
+    payer: 'Payer',
+    payee: 'Payee',
+    acceptedAt: 'Accepted at',
+    site: 'Signed by',
+    entry: 'Entry number',
+    id: 'Payment id',
+    validNote: 'The site’s signature is valid.',
+    downloadButton: 'Download the JSON',
   },
   node: 'Node',
   mode: 'Mode',
@@ -263,6 +345,14 @@ function describePaymentStatus(stalledSites: readonly string[]): string {
   return `${getSiteName(firstStalledSite)} does not pay`;
 }
 
+function describeRunningCommand(command: Command): string {
+  if (command.do === 'restart') return `Restarting ${command.node} …`;
+  if (command.do === 'audit') return 'Auditing …';
+
+  const isHealing = command.do === 'heal' || command.do === 'heal-all' || command.do === 'tour';
+  return isHealing ? 'Healing …' : 'Running …';
+}
+
 function describeNode(node: NodeSummary): string {
   // An offline node has no mode, so only its problem is mentioned.
   const isOffline = node.condition !== null && node.mode === '';
@@ -288,12 +378,16 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
       return 'The sites cannot reach each other. Each goes on paying from the money that it holds.';
     case 'rejoining':
       return 'The sites are catching up with each other. For now, each pays only from the money that it holds.';
+    case 'restarting':
+      return `${situation.node} is restarting. Both sites go on paying.`;
     case 'nodes': {
       const verb = situation.names.length === 1 ? 'is' : 'are';
       return `${summarizeNodes(situation.names)} ${verb} out. Both sites go on paying.`;
     }
     case 'process':
-      return 'A ledger process is out. The other process of its site settles the payments.';
+      return situation.state === 'stopped'
+        ? 'A ledger process is out. The other process of its site settles the payments.'
+        : 'A ledger process is running, but waits for its nodes. Both sites go on paying.';
     case 'lung':
       return `${LUNG_NAMES[situation.lung]} is cut. The other lung carries the data, and both sites go on paying.`;
     case 'closed':

@@ -5,6 +5,7 @@
  * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
  * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
  */
+import type { Command } from '../room/commands.ts';
 import type { CutLung, FaultRequest, LogEntry } from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { NumberFormatter } from './number-formatter.ts';
@@ -42,8 +43,38 @@ export const PORTUGUESE: PageTexts = {
   lattice: 'Malha',
   payments: 'Pagamentos',
   table: 'Tabela',
-  describeSyncStatus: (stateCount) =>
-    stateCount === 1 ? 'Em sincronia' : `${stateCount} estados diferentes`,
+  limits: 'Limites',
+  limitsIntroduction: 'Este livro-razão demonstra resiliência. Não é um sistema de pagamentos completo.',
+  limitDescriptions: [
+    {
+      title: 'Qualquer nó pode ler qualquer pagamento.',
+      explanation: 'Pagadores, recebedores e valores ficam visíveis para quem opera os nós.',
+    },
+    {
+      title: 'Um único token movimenta todas as contas.',
+      explanation:
+        'Os pagadores não assinam nada, e não há bloqueio de contas. Cabe a um gateway autenticar os clientes.',
+    },
+    {
+      title: 'Não há extrato,',
+      explanation:
+        'e o recebedor não é avisado. O livro-razão informa os saldos e o resultado de um pagamento pelo identificador.',
+    },
+    {
+      title: 'Um pagamento arquivado não tem comprovante.',
+      explanation:
+        'Guarde o comprovante ao recebê-lo. Depois, só uma auditoria do arquivo mostra o resultado.',
+    },
+    {
+      title: '“Offline” não significa carteira offline.',
+      explanation: 'Um site liquida mesmo isolado do outro, mas o pagador precisa de conexão com um site.',
+    },
+    {
+      title: 'Tudo aqui roda em uma só máquina.',
+      explanation: 'Os tempos medidos nada dizem sobre data centers reais nem sobre as redes entre eles.',
+    },
+  ],
+  describeSyncStatus: (stateCount) => (stateCount === 1 ? 'Em sincronia' : `${stateCount} versões dos dados`),
   describeNodesUp: (upCount, totalCount) => `${upCount} de ${totalCount} nós ativos`,
   activeTransport: {
     P2P: 'dados por P2P',
@@ -55,10 +86,10 @@ export const PORTUGUESE: PageTexts = {
     gossip: 'dados por P2P',
     http: 'dados por HTTP',
     warm: 'HTTP de prontidão',
-    colour: 'mesma cor: mesmo estado',
+    colour: 'mesma cor: mesmos dados',
   },
   describeNode,
-  formatStateName: (letter) => `Estado ${letter}`,
+  formatStateName: (letter) => `Versão ${letter}`,
   conditions: {
     killed: 'derrubado',
     frozen: 'congelado',
@@ -88,6 +119,7 @@ export const PORTUGUESE: PageTexts = {
   resolveConflictButton: 'Resolver',
   activeFaultsHeading: 'Falhas ativas',
   noFaults: 'Nenhuma',
+  describeRunningCommand,
   healButton: 'Desfazer',
   describeDroppedCount: (count) => `${count} descartados`,
   verified: 'comprovada',
@@ -111,27 +143,65 @@ export const PORTUGUESE: PageTexts = {
   describeTimeWindow: (seconds) => `últimos ${seconds} s`,
   describeChart: (settledPerSecond, lateCount) =>
     `Pagamentos por segundo, últimos dois minutos: ${settledPerSecond} liquidados, ${lateCount} atrasados`,
-  longestPause: 'Maior pausa nos pagamentos',
-  longestPauseExplanation: 'O maior intervalo entre dois pagamentos liquidados, desde o início da demo.',
+  measures: {
+    heading: 'Nível de serviço, incluindo as falhas provocadas',
+    availability: {
+      label: 'Disponibilidade',
+      definition:
+        'A parcela do tempo em que os sites liquidaram pagamentos. Uma pausa acima de 2 s conta como indisponibilidade.',
+    },
+    describeTarget: (percentage) => `meta de ${percentage},\nao longo de meses`,
+    latency: {
+      label: 'Latência mediana',
+      definition:
+        'O tempo entre o primeiro envio e a resposta definitiva ao pagador, com todas as novas tentativas.',
+    },
+    describeOverLimit: (seconds) => ({
+      label: `Acima de ${seconds} s`,
+      definition: `A parcela dos pagamentos cujo resultado o pagador não recebeu em ${seconds} s.`,
+    }),
+    overLimitNote: 'o limite do Pix',
+    refused: {
+      label: 'Recusas por falha',
+      definition:
+        'A parcela dos pagamentos expirados ou com o dinheiro inacessível. Há também pagadores que gastam sem saldo de propósito.',
+    },
+    describePayerRefusals: (percentage) => `mais ${percentage} por\nerro do pagador`,
+    inDoubt: {
+      label: 'Em dúvida',
+      definition: 'Os pagamentos sem resultado há mais de 2 s. Eles ainda podem ser liquidados.',
+    },
+    inDoubtNote: 'sem resultado',
+    expired: {
+      label: 'Expirados',
+      definition: 'Os pagamentos enviados a tempo, mas que o site não aceitou dentro do prazo.',
+    },
+    expiredNote: 'não serão pagos',
+    longestPause: { label: 'Maior pausa', definition: 'O maior intervalo entre dois pagamentos liquidados.' },
+  },
   logHeading: 'Registro de eventos',
   paymentsView: {
     describeSituation,
     getSiteName,
     moneyLabel: 'detém',
+    inTransitLabel: 'Em trânsito entre os sites',
+    totalLabel: 'Total no sistema',
     machinesLabel: 'Nós e processos do livro-razão',
-    sharedNodeNote: 'serve aos dois',
-    cutLinkNote: 'corte',
-    formatProcessName: (processNumber) => `livro ${processNumber}`,
+    sharedNodeNote: 'atende aos dois',
+    directLinkNote: 'enlace direto',
+    cutLinkNote: 'cortado',
+    waitingProcessNote: 'em espera',
+    formatProcessName: (processNumber) => `proc. ${processNumber}`,
     describeProcessAction: (isKilled) => (isKilled ? 'iniciar este processo' : 'derrubar este processo'),
-    describeWaitingPayments: (count) => `Parado: ${count} pagamentos aguardam`,
+    describeWaitingPayments: (count) => `Fora do ar: ${count} pagamentos na fila`,
     cutSitesButton: 'Separar os sites',
     healCutButton: 'Religar os sites',
     spendButtons: { far: 'Pagar no Sul', twice: 'Tentar gastar duas vezes' },
     invitation:
-      'O dinheiro de Zeca está no Norte. Faça-o pagar no Sul, ou nos dois de uma vez. Tente também num corte.',
+      'O dinheiro do Zeca está no Norte. Pague no Sul, ou nos dois sites ao mesmo tempo. Tente também com os sites separados.',
     describeAttempt: {
-      far: (amount) => `Zeca tem ${amount} no Norte, e paga no Sul:`,
-      twice: (amount) => `Zeca tem ${amount}, e envia nos dois sites de uma vez:`,
+      far: (amount) => `Zeca tem ${amount} no Norte e paga no Sul:`,
+      twice: (amount) => `Zeca tem ${amount} e tenta gastar esse valor nos dois sites ao mesmo tempo:`,
     },
     outcomes: {
       pending: 'pendente …',
@@ -147,15 +217,27 @@ export const PORTUGUESE: PageTexts = {
     checksHeading: 'Conferido ao vivo, até agora',
     checks: {
       'no-overdraft': 'Nenhuma conta fica negativa',
-      'one-outcome': 'Cada pagamento tem um resultado',
-      'money-kept': 'Nenhum dinheiro surge ou some',
+      'one-outcome': 'Cada pagamento tem um só resultado',
+      'money-kept': 'Dinheiro não surge nem some',
       'in-time': 'Nada é aceito após o prazo',
-      'payments-go-on': 'Uma falha só não para um site',
+      'payments-go-on': 'Nenhuma falha única derruba um site',
     },
+  },
+  receiptDialog: {
+    outcome: 'Resultado',
+    amount: 'Valor',
+    payer: 'Pagador',
+    payee: 'Recebedor',
+    acceptedAt: 'Recebido em',
+    site: 'Assinado por',
+    entry: 'Nº do lançamento',
+    id: 'ID da transação',
+    validNote: 'A assinatura do site é válida.',
+    downloadButton: 'Baixar o JSON',
   },
   node: 'Nó',
   mode: 'Modo',
-  state: 'Estado',
+  state: 'Versão',
   root: 'Raiz',
   peers: 'Pares P2P / HTTP',
   keys: 'Chaves',
@@ -166,49 +248,49 @@ export const PORTUGUESE: PageTexts = {
   describeLogEntry,
   describeStep: {
     steady: () => ({
-      title: 'Estado estável',
+      title: 'Operação normal',
       hypothesis: 'Há pagamentos nos dois sites. Cada nó tem uma cópia de cada pagamento.',
-      conclusion: 'Os dois sites pagaram, e todos os nós tinham o mesmo estado.',
+      conclusion: 'Os dois sites liquidaram, e todos os nós tinham os mesmos dados.',
     }),
     cutP2p: () => ({
       title: 'Queda do P2P',
       hypothesis: 'O P2P é cortado em todos os nós. O HTTP assume em segundos, e os pagamentos seguem.',
-      conclusion: 'O HTTP assumiu, e os dois sites seguiram pagando.',
+      conclusion: 'O HTTP assumiu, e os dois sites seguiram liquidando.',
     }),
     cutHttp: () => ({
       title: 'Queda do HTTP',
       hypothesis: 'O P2P voltou, e o HTTP entre os nós é cortado. O P2P continua, e os pagamentos seguem.',
-      conclusion: 'O P2P continuou, e os dois sites seguiram pagando.',
+      conclusion: 'O P2P continuou, e os dois sites seguiram liquidando.',
     }),
     kill: (node) => ({
       title: 'Queda de um nó',
       hypothesis: `${node} é derrubado. O Norte só precisa da maioria de seus nós, e os pagamentos seguem.`,
-      conclusion: 'Os dois sites seguiram pagando. O nó voltou e se atualizou.',
+      conclusion: 'Os dois sites seguiram liquidando. O nó voltou e se atualizou.',
     }),
     killLedger: () => ({
       title: 'Queda de um processo',
       hypothesis: 'O processo que liquida os pagamentos do Norte é derrubado. O outro assume.',
-      conclusion: 'O outro processo assumiu, e os dois sites seguiram pagando.',
+      conclusion: 'O outro processo assumiu, e os dois sites seguiram liquidando.',
     }),
     split: () => ({
       title: 'Corte entre os sites',
-      hypothesis: 'O país se divide em dois. Cada lado continua pagando com o dinheiro que detém.',
-      conclusion: 'Os dois lados seguiram pagando.',
+      hypothesis: 'O país se divide em dois. Cada lado continua liquidando com o dinheiro que detém.',
+      conclusion: 'Os dois lados seguiram liquidando.',
     }),
     price: () => ({
       title: 'O preço',
-      hypothesis: 'Zeca tem o dinheiro, mas no Norte. Durante o corte, o Sul precisa recusá-lo.',
-      conclusion: 'Um pagador com saldo foi recusado. É o preço de nunca pagar duas vezes.',
+      hypothesis: 'Zeca tem o dinheiro, mas no Norte. Durante o corte, o Sul precisa recusar o pagamento.',
+      conclusion: 'Um pagamento foi recusado, embora houvesse saldo. É o preço de nunca pagar duas vezes.',
     }),
     twice: () => ({
       title: 'Sem gasto duplo',
-      hypothesis: 'Zeca envia o mesmo dinheiro nos dois lados do corte. Só um pagamento é liquidado.',
+      hypothesis: 'Zeca tenta gastar o mesmo dinheiro nos dois lados do corte. Só um pagamento é liquidado.',
       conclusion: 'Um pagamento foi liquidado, e o outro, recusado. Ambos têm comprovante válido.',
     }),
     heal: () => ({
       title: 'Recuperação',
       hypothesis: 'O corte é desfeito. Os nós se atualizam sozinhos.',
-      conclusion: 'Todos os nós têm de novo o mesmo estado.',
+      conclusion: 'Todos os nós têm de novo os mesmos dados.',
     }),
     audit: () => ({
       title: 'Auditoria',
@@ -261,9 +343,17 @@ function formatNodesWithVerb(nodeNames: readonly string[], singularVerb: string,
 
 function describePaymentStatus(stalledSites: readonly string[]): string {
   const [firstStalledSite] = stalledSites;
-  if (firstStalledSite === undefined) return 'Os dois sites pagam';
-  if (stalledSites.length > 1) return 'Nenhum site paga';
-  return `O ${getSiteName(firstStalledSite)} não paga`;
+  if (firstStalledSite === undefined) return 'Dois sites no ar';
+  if (stalledSites.length > 1) return 'Os dois sites fora do ar';
+  return `Site ${getSiteName(firstStalledSite)} fora do ar`;
+}
+
+function describeRunningCommand(command: Command): string {
+  if (command.do === 'restart') return `Reiniciando ${command.node} …`;
+  if (command.do === 'audit') return 'Auditando …';
+
+  const isHealing = command.do === 'heal' || command.do === 'heal-all' || command.do === 'tour';
+  return isHealing ? 'Desfazendo …' : 'Em andamento …';
 }
 
 function describeNode(node: NodeSummary): string {
@@ -273,7 +363,7 @@ function describeNode(node: NodeSummary): string {
     node.name,
     node.condition,
     isOffline ? null : `modo ${node.mode}`,
-    node.groupLetter === '' ? null : `estado ${node.groupLetter}`,
+    node.groupLetter === '' ? null : `versão ${node.groupLetter}`,
     `${node.p2pPeerCount} pares por P2P, ${node.httpPeerCount} por HTTP`,
   ];
   return parts.filter((part) => part !== null).join('; ');
@@ -285,19 +375,23 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
       return 'Dois sites liquidam pagamentos. Cada um detém parte do dinheiro e segue se uma máquina falhar.';
     case 'down': {
       const pause = formatter.formatDuration(situation.pauseMs);
-      return `O ${getSiteName(situation.site)} não liquida há ${pause}. Pagadores aguardam.`;
+      return `O site ${getSiteName(situation.site)} está fora do ar há ${pause}. Os pagadores aguardam.`;
     }
     case 'split':
-      return 'Os sites não se alcançam. Cada um segue pagando com o dinheiro que detém.';
+      return 'Os sites estão sem comunicação entre si. Cada um segue liquidando com o dinheiro que detém.';
     case 'rejoining':
-      return 'Os sites estão se sincronizando. Por ora, cada um paga só com o dinheiro que detém.';
+      return 'Os sites estão se sincronizando. Por ora, cada um liquida só com o dinheiro que detém.';
+    case 'restarting':
+      return `O ${situation.node} está reiniciando. Os dois sites seguem liquidando.`;
     case 'nodes':
-      return `${formatNodesWithVerb(situation.names, 'está', 'estão')} fora. Os dois sites seguem pagando.`;
+      return `${formatNodesWithVerb(situation.names, 'está', 'estão')} fora do ar. Os dois sites seguem liquidando.`;
     case 'process':
-      return 'Um processo do livro-razão está fora. O outro processo do site liquida os pagamentos.';
+      return situation.state === 'stopped'
+        ? 'Um processo do livro-razão está fora do ar. O outro processo do site liquida os pagamentos.'
+        : 'Um processo do livro-razão está ativo, mas aguarda seus nós. Os dois sites seguem liquidando.';
     case 'lung': {
       const lungName = LUNG_NAMES[situation.lung];
-      return `O ${lungName} está cortado. O outro pulmão leva os dados, e os dois sites seguem pagando.`;
+      return `O ${lungName} está cortado. O outro pulmão transporta os dados, e os dois sites seguem liquidando.`;
     }
     case 'closed':
       return 'Os livros estão fechados para a auditoria. Os pagamentos voltam em instantes, num novo livro-razão.';
@@ -319,7 +413,7 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
     case 'states':
       return entry.count === 1
         ? 'Todos os nós estão de novo em sincronia'
-        : `Os nós têm ${entry.count} estados diferentes`;
+        : `Os nós têm ${entry.count} versões diferentes dos dados`;
     case 'begun':
       return `Falha: ${formatFaultName(entry.request)}`;
     case 'ended':
@@ -331,10 +425,10 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
         : `Falha não comprovada: ${formatFaultName(entry.request)}`;
     }
     case 'paying':
-      return `O ${getSiteName(entry.site)} ${entry.isPaying ? 'voltou a pagar' : 'parou de pagar'}`;
+      return `O site ${getSiteName(entry.site)} ${entry.isPaying ? 'voltou ao ar' : 'ficou fora do ar'}`;
     case 'audited': {
       const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusiva';
-      return `Auditoria: ${verdict}. Novo livro.`;
+      return `Auditoria: ${verdict}. Começa um novo livro-razão.`;
     }
     case 'reconciled': {
       const subjectAndVerb = formatNodesWithVerb(entry.nodes, 'recebeu', 'receberam');

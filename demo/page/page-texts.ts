@@ -5,6 +5,7 @@
  * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
  * node's two transports, P2P or HTTP.
  */
+import type { Command } from '../room/commands.ts';
 import type {
   PaymentAttempt,
   CutLung,
@@ -45,6 +46,11 @@ export interface PageTexts {
   readonly lattice: string;
   readonly payments: string;
   readonly table: string;
+  readonly limits: string;
+
+  // The tab that states what the ledger does not do.
+  readonly limitsIntroduction: string;
+  readonly limitDescriptions: readonly { readonly title: string; readonly explanation: string }[];
 
   // The cluster graph.
   /** The entries of the legend. `gossip` explains the P2P edges, and `warm` the HTTP edges that are on standby. */
@@ -81,6 +87,8 @@ export interface PageTexts {
   // The list of active faults.
   readonly activeFaultsHeading: string;
   readonly noFaults: string;
+  /** Names the running action for which the other fault buttons are disabled. */
+  readonly describeRunningCommand: (command: Command) => string;
   readonly describeFault: (request: FaultRequest) => string;
   readonly healButton: string;
   /** Reports how many packets or chunks of data a fault has dropped. */
@@ -109,7 +117,7 @@ export interface PageTexts {
   readonly resolveConflictButton: string;
   readonly conflictResolvedNote: string;
 
-  // The chart of payments, and the panel with the longest pauses between payments.
+  // The chart of payments, and the panel with the measures.
   readonly chartTitle: string;
   readonly settledPayments: string;
   /** The label of the payments that had no outcome in time. */
@@ -118,11 +126,11 @@ export interface PageTexts {
   readonly describeTimeWindow: (seconds: number) => string;
   /** Describes the chart for screen readers. Both arguments are formatted numbers. */
   readonly describeChart: (settledPerSecond: string, lateCount: string) => string;
-  readonly longestPause: string;
-  readonly longestPauseExplanation: string;
+  readonly measures: MeasuresPanelTexts;
 
   // The content of the payments tab.
   readonly paymentsView: PaymentsViewTexts;
+  readonly receiptDialog: ReceiptDialogTexts;
 
   // The column headings of the table of nodes.
   readonly node: string;
@@ -161,13 +169,19 @@ interface PaymentsViewTexts {
   readonly getSiteName: (name: string) => string;
   /** The word before the amount of money that a site holds. */
   readonly moneyLabel: string;
+  /** The label of the money that is on its way from one site to the other. */
+  readonly inTransitLabel: string;
+  readonly totalLabel: string;
   /** The label of the list of a site's nodes and ledger processes. */
   readonly machinesLabel: string;
   /** The note below the node that both sites use. */
   readonly sharedNodeNote: string;
-  /** The note on a link between a site and the shared node, while that link is cut. */
+  /** The note on the direct link between the sites. `cutLinkNote` replaces it while that link is cut. */
+  readonly directLinkNote: string;
   readonly cutLinkNote: string;
   readonly formatProcessName: (processNumber: number) => string;
+  /** The note on a ledger process that runs, but cannot settle payments. */
+  readonly waitingProcessNote: string;
   /** Describes what a click on a ledger process does, which is to start or to kill it. */
   readonly describeProcessAction: (isKilled: boolean) => string;
   readonly describeWaitingPayments: (formattedCount: string) => string;
@@ -185,6 +199,43 @@ interface PaymentsViewTexts {
   readonly checksHeading: string;
   /** The claim that each of the ledger's checkers tests, keyed by the checker's name. */
   readonly checks: Readonly<Record<string, string>>;
+}
+
+export interface MeasureTexts {
+  readonly label: string;
+  /** The tooltip. */
+  readonly definition: string;
+}
+
+/** The texts of the panel with the measures. A note stands below a figure. The functions take formatted numbers. */
+interface MeasuresPanelTexts {
+  readonly heading: string;
+  readonly availability: MeasureTexts;
+  readonly describeTarget: (percentage: string) => string;
+  readonly latency: MeasureTexts;
+  readonly describeOverLimit: (seconds: string) => MeasureTexts;
+  readonly overLimitNote: string;
+  readonly refused: MeasureTexts;
+  readonly describePayerRefusals: (percentage: string) => string;
+  readonly inDoubt: MeasureTexts;
+  readonly inDoubtNote: string;
+  readonly expired: MeasureTexts;
+  readonly expiredNote: string;
+  readonly longestPause: MeasureTexts;
+}
+
+/** The labels of a receipt's fields, and the other texts of the dialog that shows a receipt. */
+interface ReceiptDialogTexts {
+  readonly outcome: string;
+  readonly amount: string;
+  readonly payer: string;
+  readonly payee: string;
+  readonly acceptedAt: string;
+  readonly site: string;
+  readonly entry: string;
+  readonly id: string;
+  readonly validNote: string;
+  readonly downloadButton: string;
 }
 
 interface TourStepTexts {

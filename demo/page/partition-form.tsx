@@ -3,6 +3,8 @@
  * between the sides. Drawing a line across the cluster graph has the same effect.
  */
 import { useState } from 'preact/hooks';
+import type { Command } from '../room/commands.ts';
+import { CommandButton, useCommandState } from './command-button.tsx';
 import { usePage } from './page-context.ts';
 
 interface PartitionFormProps {
@@ -13,7 +15,7 @@ interface PartitionFormProps {
 }
 
 export function PartitionForm({ nodeNames, startDrawing, close }: PartitionFormProps) {
-  const { texts, sendCommand } = usePage();
+  const { texts } = usePage();
   const firstHalf = nodeNames.slice(0, Math.floor(nodeNames.length / 2));
   const [firstSide, setFirstSide] = useState<ReadonlySet<string>>(new Set(firstHalf));
   const secondSide = nodeNames.filter((name) => !firstSide.has(name));
@@ -26,11 +28,9 @@ export function PartitionForm({ nodeNames, startDrawing, close }: PartitionFormP
     setFirstSide(newFirstSide);
   };
 
-  const applyPartition = (): void => {
-    // A lung is one of a node's two transports, P2P and HTTP. The partition cuts both.
-    sendCommand({ do: 'partition', groups: [[...firstSide], secondSide], lung: 'both' });
-    close();
-  };
+  // A lung is one of a node's two transports, P2P and HTTP. The partition cuts both.
+  const command: Command = { do: 'partition', groups: [[...firstSide], secondSide], lung: 'both' };
+  const { isBlocked } = useCommandState(command);
 
   const switchToDrawing = (): void => {
     close();
@@ -50,10 +50,10 @@ export function PartitionForm({ nodeNames, startDrawing, close }: PartitionFormP
         ))}
       </div>
       <div class="button-row">
-        <button type="button" class="button is-primary" disabled={hasEmptySide} onClick={applyPartition}>
+        <CommandButton command={command} class="button is-primary" disabled={hasEmptySide} onSuccess={close}>
           {texts.applyPartitionButton}
-        </button>
-        <button type="button" class="button" onClick={switchToDrawing}>
+        </CommandButton>
+        <button type="button" class="button" disabled={isBlocked} onClick={switchToDrawing}>
           {texts.drawButton}
         </button>
         <button type="button" class="button is-quiet" onClick={close}>

@@ -4,16 +4,17 @@
  * The ledger has two sites. Each site has its own nodes and ledger processes, and one further node serves both sites.
  * The tab shows each site's money and recent payments, and the results of the ledger's correctness checks. A visitor
  * can also make payments as Zeca, a fictional customer.
- *
- * The CSS class `for-ears` marks text that is only for screen readers.
  */
+import { useState } from 'preact/hooks';
+import type { Command } from '../room/commands.ts';
 import { splitNodesBySite } from '../room/model.ts';
-import type { PaymentAttempt, LedgerView, SiteView, SpendingView } from '../room/model.ts';
+import type { PaymentAttempt, LedgerView, SpendingView } from '../room/model.ts';
 import { listActiveFaults } from '../room/reducer.ts';
-import { areNodesDisconnected, determineSituation } from '../room/situation.ts';
-import { computeNodeAppearances } from './node-appearance.ts';
-import type { NodeAppearance } from './node-appearance.ts';
+import { determineSituation } from '../room/situation.ts';
+import { CommandButton } from './command-button.tsx';
 import { usePage } from './page-context.ts';
+import { ReceiptDialog } from './receipt-dialog.tsx';
+import { SiteMap } from './site-map.tsx';
 
 /**
  * The CSS class for each verdict of a checker. A checker can pass only at the final audit. Until then, its verdict is
@@ -42,14 +43,7 @@ export function PaymentsView() {
           {texts.paymentsView.describeSituation(situation, formatter)}
         </p>
       )}
-      <div class="map">
-        {ledger.sites.map((site, index) => (
-          <>
-            {index > 0 && <SharedNode ledger={ledger} />}
-            <SiteCard key={site.name} site={site} />
-          </>
-        ))}
-      </div>
+      <SiteMap ledger={ledger} />
       <div class="story-foot">
         <PayerControls />
         <CheckerResults ledger={ledger} />
@@ -58,194 +52,31 @@ export function PaymentsView() {
   );
 }
 
-function SiteCard({ site }: { readonly site: SiteView }) {
-  const { view, texts, formatter } = usePage();
-  const siteTexts = texts.paymentsView;
-  const { books: ledger } = view;
-  // `books` is the state of the ledger. No site pays while the ledger is closed for an audit, so that is not a stall.
-  const isLedgerOpen = ledger !== null && !ledger.isClosed;
-  const isStalled = isLedgerOpen && !site.isPaying;
-  // A stalled site shows a warning in the first row of its list, so it has room for one payment less.
-  const visiblePayments = isStalled ? site.recent.slice(1) : site.recent;
-
-  return (
-    <section
-      class={`site${isStalled ? ' is-down' : ''}`}
-      data-site={site.name}
-      aria-label={siteTexts.getSiteName(site.name)}
-    >
-      <div class="site-head">
-        <h2>{siteTexts.getSiteName(site.name)}</h2>
-        <span>
-          <span class="quiet">{siteTexts.moneyLabel}</span>{' '}
-          <b>{site.money === null ? '–' : formatter.formatMoney(site.money)}</b>
-        </span>
-      </div>
-      <ul class="machines" aria-label={siteTexts.machinesLabel}>
-        {site.nodes.map((name) => (
-          <NodeButton key={name} name={name} />
-        ))}
-        {site.processes.map(({ name, isServing }, index) => (
-          <ProcessButton key={name} name={name} processNumber={index + 1} isServing={isServing} />
-        ))}
-      </ul>
-      <ol class="flow" aria-label={texts.payments}>
-        {isStalled && (
-          <li class="is-bad">{siteTexts.describeWaitingPayments(formatter.formatCount(site.waiting))}</li>
-        )}
-        {visiblePayments.map(({ id, from, to, amount }) => (
-          <li key={id}>
-            <span>
-              {from} → {to}
-            </span>
-            <span>
-              {formatter.formatMoney(amount)} <span class="is-good">✓</span>
-            </span>
-          </li>
-        ))}
-      </ol>
-    </section>
-  );
-}
-
-interface ProcessButtonProps {
-  readonly name: string;
-  /** The position of the process within its site, starting at 1. */
-  readonly processNumber: number;
-  readonly isServing: boolean;
-}
-
-/** Shows a ledger process. A click kills the process, or starts it again if it has been killed. */
-function ProcessButton({ name, processNumber, isServing }: ProcessButtonProps) {
-  // `isStale` means that the server has been silent for too long. Controls are then disabled.
-  const { view, texts, sendCommand, isStale } = usePage();
-  const killFault = listActiveFaults(view).find(
-    ({ request }) => request.kind === 'kill-ledger' && request.process === name,
-  );
-  const isKilled = killFault !== undefined;
-  const isOnline = isServing && !isKilled;
-  const actionLabel = texts.paymentsView.describeProcessAction(isKilled);
-
-  const toggleProcess = (): void => {
-    if (isKilled) sendCommand({ do: 'heal', fault: killFault.id });
-    else sendCommand({ do: 'kill-ledger', process: name });
-  };
-
-  return (
-    <li>
-      <button
-        type="button"
-        class={`machine is-process${isOnline ? '' : ' is-out'}`}
-        data-process={name}
-        disabled={isStale}
-        title={actionLabel}
-        onClick={toggleProcess}
-      >
-        {texts.paymentsView.formatProcessName(processNumber)}
-        <span class="for-ears">: {actionLabel}</span>
-      </button>
-    </li>
-  );
-}
-
-/** Shows a node of the cluster. A click selects the node as the target of the control panel. */
-function NodeButton({ name }: { readonly name: string }) {
-  const { view, texts, selectedNode, selectNode } = usePage();
-  const appearance = computeNodeAppearances(view).find(({ node }) => node.name === name);
-  const condition = appearance?.condition ?? null;
-  const isSelected = selectedNode === name;
-
-  return (
-    <li>
-      <button
-        type="button"
-        class={`machine${getHealthClass(appearance)}`}
-        data-machine={name}
-        aria-pressed={isSelected}
-        title={condition === null ? undefined : texts.conditions[condition]}
-        onClick={() => selectNode(isSelected ? null : name)}
-      >
-        {name}
-        {condition !== null && <span class="for-ears">: {texts.conditions[condition]}</span>}
-      </button>
-    </li>
-  );
-}
-
-/** Returns the CSS class that marks a node as unavailable or degraded. A healthy node gets no class. */
-function getHealthClass(appearance: NodeAppearance | undefined): string {
-  if (appearance === undefined) return '';
-
-  // `cutBoth` means that both of the node's transports, P2P and HTTP, are cut.
-  const isIsolated = appearance.condition === 'cutBoth';
-  if (appearance.isOffline || isIsolated) return ' is-out';
-  return appearance.condition === null ? '' : ' is-hurt';
-}
-
-/** Shows the node that serves both sites, together with its link to each site. */
-function SharedNode({ ledger }: { readonly ledger: LedgerView }) {
-  const { view, texts } = usePage();
-  const { sites, shared: sharedNodeName } = ledger;
-
-  const [firstSiteLink, secondSiteLink] = sites.map((site) => {
-    const isCut = site.nodes.every((nodeName) => areNodesDisconnected(view, nodeName, sharedNodeName));
-    return (
-      <span key={site.name} class={`link${isCut ? ' is-cut' : ''}`}>
-        {isCut && <b>{texts.paymentsView.cutLinkNote}</b>}
-      </span>
-    );
-  });
-
-  return (
-    <div class="between">
-      {firstSiteLink}
-      <div class="shared">
-        <ul class="machines">
-          <NodeButton name={sharedNodeName} />
-        </ul>
-        <span class="quiet">{texts.paymentsView.sharedNodeNote}</span>
-      </div>
-      {secondSiteLink}
-    </div>
-  );
-}
-
 /** Shows the buttons that cut the network between the sites and make Zeca pay, and the results of his payments. */
 function PayerControls() {
-  const { view, texts, sendCommand, isStale } = usePage();
+  const { view, texts } = usePage();
   // The state of Zeca's latest spending. It is null until a visitor has made him pay.
   const { zeca: spending } = view;
-  const isSpendingInProgress = spending !== null && !spending.isOver;
   const partition = listActiveFaults(view).find(({ request }) => request.kind === 'partition');
   const isPartitioned = partition !== undefined;
 
-  const togglePartition = (): void => {
-    if (isPartitioned) {
-      sendCommand({ do: 'heal', fault: partition.id });
-    } else {
-      // `lung: 'both'` cuts both transports, P2P and HTTP.
-      sendCommand({ do: 'partition', groups: splitNodesBySite(view), lung: 'both' });
-    }
-  };
+  // `lung: 'both'` cuts both transports, P2P and HTTP.
+  const partitionCommand: Command = isPartitioned
+    ? { do: 'heal', fault: partition.id }
+    : { do: 'partition', groups: splitNodesBySite(view), lung: 'both' };
 
   return (
     <div class="zeca">
-      <fieldset class="button-row" disabled={isStale}>
-        <button type="button" class={isPartitioned ? 'button is-heal' : 'button'} onClick={togglePartition}>
+      <div class="button-row">
+        <CommandButton command={partitionCommand} class={isPartitioned ? 'button is-heal' : 'button'}>
           {isPartitioned ? texts.paymentsView.healCutButton : texts.paymentsView.cutSitesButton}
-        </button>
+        </CommandButton>
         {SPEND_KINDS.map((kind) => (
-          <button
-            key={kind}
-            type="button"
-            class="button"
-            disabled={isSpendingInProgress}
-            onClick={() => sendCommand({ do: 'spend', kind })}
-          >
+          <CommandButton key={kind} command={{ do: 'spend', kind }}>
             {texts.paymentsView.spendButtons[kind]}
-          </button>
+          </CommandButton>
         ))}
-      </fieldset>
+      </div>
       <div role="status">
         {spending === null ? (
           <p class="quiet">{texts.paymentsView.invitation}</p>
@@ -272,22 +103,24 @@ function AttemptList({ spending }: { readonly spending: SpendingView }) {
   );
 }
 
-/** Shows the outcome of a payment at one site, with a link that downloads the receipt. */
+/** Shows the outcome of a payment at one site, with a button that opens the receipt. */
 function AttemptListItem({ attempt }: { readonly attempt: PaymentAttempt }) {
   const { texts } = usePage();
   const { site, outcome, receipt } = attempt;
+  // The id ties the dialog to one payment, so that the receipt of a later payment does not open by itself.
+  const [openReceiptId, setOpenReceiptId] = useState<string | null>(null);
+
   return (
-    <li class="attempt" data-outcome={outcome}>
+    <li class="attempt" data-outcome={outcome} data-receipt={receipt?.id}>
       {texts.paymentsView.getSiteName(site)}:{' '}
       <b class={outcome === 'settled' ? 'is-good' : 'is-warn'}>{texts.paymentsView.outcomes[outcome]}</b>{' '}
       {receipt !== null && (
-        <a
-          href={`data:application/json,${encodeURIComponent(receipt.json)}`}
-          download={`${receipt.id}.json`}
-          title={receipt.output}
-        >
+        <button type="button" class="text-button" onClick={() => setOpenReceiptId(receipt.id)}>
           {receipt.isValid ? texts.paymentsView.receipt : texts.paymentsView.invalidReceipt}
-        </a>
+        </button>
+      )}
+      {receipt?.id === openReceiptId && (
+        <ReceiptDialog attempt={attempt} receipt={receipt} onClose={() => setOpenReceiptId(null)} />
       )}
     </li>
   );

@@ -59,9 +59,7 @@ export function TrafficChart() {
         <p class="figures">
           <span class="figure">
             <b>{formattedRate}</b>
-            <span>
-              {texts.perSecond} {texts.settledPayments}
-            </span>
+            <span>{texts.perSecond}</span>
           </span>
           <span class="figure">
             <b>{formatter.formatCount(settledCount)}</b>

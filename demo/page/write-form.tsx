@@ -1,5 +1,7 @@
 /** A form on the demo's page in which the visitor chooses a node of the cluster, and writes a key and a value to it. */
 import { useState } from 'preact/hooks';
+import type { Command } from '../room/commands.ts';
+import { useCommandState } from './command-button.tsx';
 import { usePage } from './page-context.ts';
 
 const MAX_KEY_LENGTH = 200;
@@ -11,7 +13,7 @@ interface WriteFormProps {
 }
 
 export function WriteForm({ nodeNames, close }: WriteFormProps) {
-  const { texts, sendCommand, selectedNode } = usePage();
+  const { texts, sendCommandAndWait, selectedNode } = usePage();
   const [node, setNode] = useState(selectedNode ?? nodeNames[0] ?? '');
   const [key, setKey] = useState('greeting');
   const [value, setValue] = useState('');
@@ -19,10 +21,12 @@ export function WriteForm({ nodeNames, close }: WriteFormProps) {
   // The submit button has the same label as the button that opens this form, but without the ellipsis.
   const submitLabel = texts.writeButton.replace(' …', '');
 
+  const command: Command = { do: 'write', node, key, value };
+  const { isRunning, isBlocked } = useCommandState(command);
+
   const handleSubmit = (event: Event): void => {
     event.preventDefault();
-    sendCommand({ do: 'write', node, key, value });
-    close();
+    void sendCommandAndWait(command).then(close);
   };
 
   return (
@@ -54,7 +58,7 @@ export function WriteForm({ nodeNames, close }: WriteFormProps) {
         />
       </label>
       <div class="button-row">
-        <button type="submit" class="button is-primary">
+        <button type="submit" class="button is-primary" aria-busy={isRunning} disabled={isBlocked}>
           {submitLabel}
         </button>
         <button type="button" class="button is-quiet" onClick={close}>

@@ -17,6 +17,7 @@
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
 import type { ClusterView, ViewEvent } from '../cluster-view.ts';
+import type { Command } from './commands.ts';
 
 export interface RoomView {
   readonly cluster: ClusterView;
@@ -30,6 +31,8 @@ export interface RoomView {
   readonly log: readonly LogLine[];
   /** The id of the line that was logged last, which equals the number of lines logged so far. */
   readonly lastLogId: number;
+  /** The commands that the server is executing, oldest first. */
+  readonly runningCommands: readonly Command[];
   /** The progress of the latest tour, or null if no tour has been started. */
   readonly tour: TourView | null;
   /** The state of the ledger, or null until the first session has opened. */
@@ -196,6 +199,10 @@ export interface LedgerView {
   readonly sites: readonly SiteView[];
   /** The name of the one node that both sites use to confirm their payments. */
   readonly shared: string;
+  /** Where the money is, or null until a ledger process has reported it. */
+  readonly money: MoneyView | null;
+  /** The measures of this session, or null until they cover some payments. */
+  readonly measures: MeasuresView | null;
   readonly checks: readonly CheckView[];
   /**
    * Whether a site counts as frozen, because it has not responded to the other site's request for money. This state
@@ -206,14 +213,42 @@ export interface LedgerView {
   readonly isClosed: boolean;
 }
 
+/** All money of the ledger, as one process has reported it at one moment. */
+export interface MoneyView {
+  /** The money that each site holds, summed over all accounts, by the name of the site. */
+  readonly bySite: Readonly<Record<string, number>>;
+  /** The money that one site has granted to the other site, which has not credited it yet. */
+  readonly inTransit: number;
+  /** The sum of the balances of all accounts. */
+  readonly total: number;
+}
+
+/** The measures of both sites together. gate/ledger/payment-measures.ts defines them. Shares are from 0 to 1. */
+export interface MeasuresView {
+  readonly availability: number;
+  readonly availabilityTarget: number;
+  readonly latency: { readonly p50Ms: number; readonly p95Ms: number; readonly p99Ms: number };
+  /** The time within which a payer should learn the outcome. */
+  readonly latencyLimitMs: number;
+  readonly overLimitShare: number;
+  /** The share of the payments that were refused because of a failure. */
+  readonly systemRefusalShare: number;
+  /** The share of the payments that a faultless system would also have refused. */
+  readonly payerRefusalShare: number;
+  readonly inDoubtCount: number;
+  /** The number of payments that were sent in time, but were not accepted before their deadline. */
+  readonly expiredCount: number;
+}
+
+/** A `waiting` process runs, but cannot settle payments, for example because it reaches too few nodes. */
+export type ProcessState = 'serving' | 'waiting' | 'stopped';
+
 export interface SiteView {
   readonly name: string;
   /** The names of the nodes that belong to this site alone. */
   readonly nodes: readonly string[];
   /** The site's ledger processes. */
-  readonly processes: readonly { readonly name: string; readonly isServing: boolean }[];
-  /** The money that this site holds, summed over all accounts. It is null if none of the site's processes responds. */
-  readonly money: number | null;
+  readonly processes: readonly { readonly name: string; readonly state: ProcessState }[];
   /** The most recently settled payments, newest first. */
   readonly recent: readonly {
     readonly id: string;
@@ -227,7 +262,7 @@ export interface SiteView {
   readonly isPaying: boolean;
   /** The time since the site last settled a payment. */
   readonly pauseMs: number;
-  /** The site's longest pause between two settled payments since the demo began. */
+  /** The site's longest pause between two settled payments in this session. */
   readonly longestPauseMs: number;
 }
 
@@ -281,13 +316,23 @@ export interface PaymentAttempt {
     | 'id-reused'
     | 'archived';
   /** The ledger's receipt for the outcome, or null while there is none. */
-  readonly receipt: {
-    readonly id: string;
-    readonly json: string;
-    readonly isValid: boolean;
-    /** The output of the ledger's `receipt` command, which verifies the receipt. */
-    readonly output: string;
-  } | null;
+  readonly receipt: ReceiptView | null;
+}
+
+/** The ledger's signed proof of a payment's outcome. */
+export interface ReceiptView {
+  /** The id of the payment. */
+  readonly id: string;
+  /** The account that pays. */
+  readonly from: string;
+  readonly amount: number;
+  /** The number of the entry in the site's chain that has decided the payment. */
+  readonly entry: number;
+  /** The time at which the site accepted the payment. */
+  readonly acceptedAt: number;
+  readonly json: string;
+  /** Whether the ledger's `receipt` command has verified the receipt. */
+  readonly isValid: boolean;
 }
 
 /** The result of concurrent writes to one key. */
@@ -321,7 +366,8 @@ type RoomChange =
     }
   /** The fault with this id has been healed. */
   | { readonly type: 'ended'; readonly id: number }
-  // Each of the next four events replaces the field of `RoomView` that has the same name.
+  // Each of the next events replaces the field of `RoomView` that has the same name.
+  | { readonly type: 'runningCommands'; readonly runningCommands: readonly Command[] }
   | { readonly type: 'tour'; readonly tour: TourView }
   | { readonly type: 'books'; readonly books: LedgerView }
   | { readonly type: 'zeca'; readonly zeca: SpendingView }

@@ -39,6 +39,7 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
     faults: [],
     log: [],
     lastLogId: 0,
+    runningCommands: [],
     // The progress of the demo's guided tour.
     tour: null,
     // The state of the payment ledger, also called the books.
@@ -62,6 +63,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return recordVerification(room, event);
     case 'ended':
       return markFaultHealed(room, event.id, event.at);
+    case 'runningCommands':
+      return { ...room, runningCommands: event.runningCommands };
     case 'tour':
       return { ...room, tour: event.tour };
     case 'books':

@@ -4,6 +4,7 @@
  * The demo runs a payment ledger on a cluster with two sites. Each node has two transports, P2P and HTTP, which are
  * called its lungs.
  */
+import { findRunningFaultCommand } from './command-conflicts.ts';
 import type { LedgerView, CutLung, FaultRequest, RoomView } from './model.ts';
 import { listActiveFaults } from './reducer.ts';
 
@@ -15,10 +16,12 @@ export type Situation =
   | { readonly type: 'down'; readonly site: string; readonly pauseMs: number }
   /** The two sites cannot reach each other. */
   | { readonly type: 'split' }
+  /** A node is being restarted. */
+  | { readonly type: 'restarting'; readonly node: string }
   /** The named nodes are down or isolated. */
   | { readonly type: 'nodes'; readonly names: readonly string[] }
-  /** A ledger process is not serving payments. */
-  | { readonly type: 'process' }
+  /** A ledger process is not running, or it runs but cannot settle payments yet. */
+  | { readonly type: 'process'; readonly state: 'stopped' | 'waiting' }
   /** One lung is cut, so the other lung carries the data. */
   | { readonly type: 'lung'; readonly lung: 'p2p' | 'http' }
   /** The sites are connected again, but cannot use each other's money yet. */
@@ -37,13 +40,17 @@ export function determineSituation(view: RoomView, ledger: LedgerView): Situatio
 
   if (areSitesDisconnected(view, ledger)) return { type: 'split' };
 
+  const runningCommand = findRunningFaultCommand(view);
+  if (runningCommand?.do === 'restart') return { type: 'restarting', node: runningCommand.node };
+
   const unavailableNodes = view.cluster.nodes.filter(
     (node) => node.reach === 'down' || isIsolated(view, node.name),
   );
   if (unavailableNodes.length > 0) return { type: 'nodes', names: unavailableNodes.map((node) => node.name) };
 
-  const ledgerProcesses = sites.flatMap((site) => site.processes);
-  if (ledgerProcesses.some(({ isServing }) => !isServing)) return { type: 'process' };
+  const processStates = sites.flatMap((site) => site.processes).map(({ state }) => state);
+  if (processStates.includes('stopped')) return { type: 'process', state: 'stopped' };
+  if (processStates.includes('waiting')) return { type: 'process', state: 'waiting' };
 
   // Only the faults that cut the network name a lung.
   for (const { request } of listActiveFaults(view)) {
@@ -63,7 +70,7 @@ export function areNodesDisconnected(view: RoomView, firstNode: string, secondNo
 }
 
 /** Returns whether every node of the first site is disconnected from every node of the second site. */
-function areSitesDisconnected(view: RoomView, ledger: LedgerView): boolean {
+export function areSitesDisconnected(view: RoomView, ledger: LedgerView): boolean {
   const firstSiteNodes = ledger.sites[0]?.nodes ?? [];
   const secondSiteNodes = ledger.sites[1]?.nodes ?? [];
   return firstSiteNodes.every((firstNode) =>

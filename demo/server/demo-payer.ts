@@ -116,17 +116,29 @@ export class DemoPayer {
 
     const sendPayment = async (attempt: PaymentAttempt, index: number): Promise<void> => {
       const transfer: Omit<Transfer, 'id'> = { from: PAYER_ACCOUNT, to: attempt.to, amount: BALANCE_CENTS };
-      const { id, outcome, receipt } = await payers.pay(attempt.site, transfer);
+      const {
+        id,
+        from,
+        amount,
+        outcome,
+        receipt,
+        entry,
+        finalMs: acceptedAt,
+      } = await payers.pay(attempt.site, transfer);
       attempts[index] = { ...attempt, outcome };
       publishProgress({ isOver: false });
-      if (receipt === undefined) return;
+      if (receipt === undefined || entry === undefined || acceptedAt === undefined) return;
 
       // The ledger's own command line verifies the receipt. Its output must name this payment.
       // The argument `-` below makes the command read the receipt from standard input.
       const json = JSON.stringify(receipt);
       const { exitCode, output } = await payers.ledger.runCommand(['receipt', '-'], json);
       const isValid = exitCode === 0 && output.includes(`${id} `);
-      attempts[index] = { ...attempt, outcome, receipt: { id, json, isValid, output } };
+      attempts[index] = {
+        ...attempt,
+        outcome,
+        receipt: { id, from, amount, entry, acceptedAt, json, isValid },
+      };
     };
 
     publishProgress({ isOver: false });

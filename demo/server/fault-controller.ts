@@ -304,10 +304,7 @@ export class FaultController {
       case 'cut': {
         for (const name of request.nodes) this.#requireNode(name);
 
-        const isDuplicate = this.activeFaults.some(
-          (fault) => JSON.stringify(fault.request) === JSON.stringify(request),
-        );
-        if (isDuplicate) throw new RoomRefusal('This cut is already active.', 'Este corte já está em vigor.');
+        this.#requireNewCut(request);
         return;
       }
       case 'partition': {
@@ -320,9 +317,17 @@ export class FaultController {
             'A node is on both sides of the partition. Put each node on one side only.',
             'Um nó está nos dois lados da partição. Coloque cada nó em um só lado.',
           );
+        this.#requireNewCut(request);
         return;
       }
     }
+  }
+
+  #requireNewCut(request: ClusterFaultRequest): void {
+    const isDuplicate = this.activeFaults.some(
+      (fault) => JSON.stringify(fault.request) === JSON.stringify(request),
+    );
+    if (isDuplicate) throw new RoomRefusal('This cut is already active.', 'Este corte já está em vigor.');
   }
 
   /** Returns the handle of an active fault, or throws a `RoomRefusal` if no such fault is active. */

@@ -3,17 +3,28 @@
  * ledger's start to its end. It computes what payers experience at each of the ledger's two sites, and what the
  * ledger's checkers have found so far.
  *
- * The statistics cover only steady payments, which simulated payers send at a fixed rate. Times are milliseconds on the
+ * The statistics of a site cover only steady payments, which simulated payers send at a fixed rate. Times are milliseconds on the
  * history's own clock.
  */
 import { CallTracker, CheckerSet, type RunContext, type Op } from 'aethel-chaos/plugin';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
 import type { Gateway } from '../../gate/ledger/gateway.ts';
 import { createLedgerLayout, type LedgerLayout, separateSiteNodes } from '../../gate/ledger/layout.ts';
+import type { LedgerProcess } from '../../gate/ledger/ledger-process.ts';
 import { parseTransferId, type Payment, toPayment } from '../../gate/ledger/operations.ts';
 import { PauseTracker } from '../../gate/ledger/pause-tracker.ts';
+import { AVAILABILITY_TARGET, LATENCY_LIMIT_MS, PaymentMeter } from '../../gate/ledger/payment-measures.ts';
 import type { Payers } from '../../gate/ledger/payers.ts';
-import type { LedgerView, CheckView, RoomEvent, SiteView } from '../room/model.ts';
+import type {
+  LedgerView,
+  CheckView,
+  MeasuresView,
+  MoneyView,
+  ProcessState,
+  RoomEvent,
+  SiteView,
+} from '../room/model.ts';
+import { summarizeMoney } from './money-summary.ts';
 
 /**
  * A payment counts as late if it has no outcome after this time. A site counts as not paying if it has settled nothing
@@ -28,6 +39,7 @@ const MAX_RECENT_PAYMENTS = 3;
 interface SiteStatistics {
   settledCount: number;
   lastSettledAt: number;
+  longestPauseMs: number;
   recentPayments: SiteView['recent'];
 }
 
@@ -36,6 +48,7 @@ export class LedgerMonitor {
   readonly #applyEvent: (event: RoomEvent) => void;
   readonly #callTracker = new CallTracker();
   readonly #pauseTracker = new PauseTracker();
+  readonly #paymentMeter = new PaymentMeter();
   readonly #checkers: CheckerSet;
   /** The witnesses of a site are the nodes that confirm its payments. */
   readonly #witnessesBySite: LedgerLayout['witnesses'];
@@ -43,22 +56,13 @@ export class LedgerMonitor {
   readonly #statisticsBySite = new Map<string, SiteStatistics>();
   /** The payments that have no outcome and are not late yet, keyed by their id. */
   readonly #pendingPayments = new Map<string, Payment>();
-  readonly #longestPauseMsBySite: Map<string, number>;
   #lastCheckedAt = -Infinity;
   #lastCheckResults: readonly CheckView[] = [];
+  #lastMoney: MoneyView | null = null;
 
-  /**
-   * @param longestPauseMsBySite The longest pause between two settled payments at each site. The monitor updates this
-   *   map, which the caller keeps across sessions.
-   * @param applyEvent Receives a `write` event for each payment that is settled or becomes late.
-   */
-  constructor(
-    runContext: RunContext,
-    longestPauseMsBySite: Map<string, number>,
-    applyEvent: (event: RoomEvent) => void,
-  ) {
+  /** @param applyEvent Receives a `write` event for each payment that is settled or becomes late. */
+  constructor(runContext: RunContext, applyEvent: (event: RoomEvent) => void) {
     this.#runContext = runContext;
-    this.#longestPauseMsBySite = longestPauseMsBySite;
     this.#applyEvent = applyEvent;
 
     const nodeNames = runContext.cluster.nodes.map((node) => node.name);
@@ -111,8 +115,36 @@ export class LedgerMonitor {
     const processReports = [...payers.reports.values()];
     const isFrozen = processReports.some((report) => report.sites.some((site) => site.frozen));
 
+    this.#lastMoney = summarizeMoney(processReports) ?? this.#lastMoney;
+
     // `shared` names the node that is a witness of both sites. The ledger is still running, so it is not closed.
-    return { shared: payers.ledger.layout.sharedWitness, sites, checks, isFrozen, isClosed: false };
+    return {
+      shared: payers.ledger.layout.sharedWitness,
+      sites,
+      money: this.#lastMoney,
+      measures: this.#computeMeasures(now),
+      checks,
+      isFrozen,
+      isClosed: false,
+    };
+  }
+
+  #computeMeasures(now: number): MeasuresView | null {
+    const { total } = this.#paymentMeter.measure(now);
+    const { availability, latency, paymentCount } = total;
+    if (availability === null || latency === null) return null;
+
+    return {
+      availability: availability.fraction,
+      availabilityTarget: AVAILABILITY_TARGET,
+      latency,
+      latencyLimitMs: LATENCY_LIMIT_MS,
+      overLimitShare: total.overLimitCount / paymentCount,
+      systemRefusalShare: total.systemRefusalCount / paymentCount,
+      payerRefusalShare: total.payerRefusalCount / paymentCount,
+      inDoubtCount: total.inDoubtCount,
+      expiredCount: total.refusals.expired,
+    };
   }
 
   #reportLatePayments(now: number): void {
@@ -134,26 +166,26 @@ export class LedgerMonitor {
 
     const allNodeNames = this.#runContext.cluster.nodes.map((node) => node.name);
     const [siteNodeNames] = separateSiteNodes(payers.ledger.layout, siteName, allNodeNames);
-    const processes = gateway.processes.map(({ name }) => ({
-      name,
-      isServing: payers.reports.get(name)?.status === 'serving',
+    const processes = gateway.processes.map((ledgerProcess) => ({
+      name: ledgerProcess.name,
+      state: getProcessState(ledgerProcess, payers),
     }));
 
     return {
       name: siteName,
       nodes: siteNodeNames,
       processes,
-      money: computeSiteMoney(gateway, payers),
       recent: statistics?.recentPayments ?? [],
       waiting: gateway.pendingTransfers.length,
       isPaying: pauseMs < LATE_AFTER_MS,
       pauseMs,
-      longestPauseMs: Math.max(pauseMs, this.#longestPauseMsBySite.get(siteName) ?? 0),
+      longestPauseMs: Math.max(pauseMs, statistics?.longestPauseMs ?? 0),
     };
   }
 
   #handleOperation(operation: Op): void {
     this.#pauseTracker.add(operation);
+    this.#paymentMeter.add(operation);
     this.#checkers.add(operation);
     const call = this.#callTracker.add(operation);
 
@@ -175,13 +207,11 @@ export class LedgerMonitor {
     const statistics = this.#statisticsBySite.get(siteName);
 
     const pauseMs = statistics === undefined ? 0 : endedAt - statistics.lastSettledAt;
-    const previousLongestPauseMs = this.#longestPauseMsBySite.get(siteName) ?? 0;
-    this.#longestPauseMsBySite.set(siteName, Math.max(pauseMs, previousLongestPauseMs));
-
     const earlierPayments = statistics?.recentPayments ?? [];
     this.#statisticsBySite.set(siteName, {
       settledCount: (statistics?.settledCount ?? 0) + 1,
       lastSettledAt: endedAt,
+      longestPauseMs: Math.max(pauseMs, statistics?.longestPauseMs ?? 0),
       recentPayments: [{ id, from, to, amount }, ...earlierPayments].slice(0, MAX_RECENT_PAYMENTS),
     });
     this.#reportPayment(id, 'acknowledged');
@@ -195,13 +225,7 @@ export class LedgerMonitor {
   }
 }
 
-/**
- * Sums the money that the gateway's site holds for all accounts. Returns null if none of the site's processes responds.
- */
-function computeSiteMoney(gateway: Gateway, payers: Payers): number | null {
-  const processReports = gateway.processes.map(({ name }) => payers.reports.get(name));
-  const report = processReports.find((candidate) => candidate !== undefined);
-  if (report === undefined) return null;
-
-  return report.accounts.reduce((sum, account) => sum + (account.shares[gateway.site] ?? 0), 0);
+function getProcessState({ name, pid }: LedgerProcess, payers: Payers): ProcessState {
+  if (pid === null) return 'stopped';
+  return payers.reports.get(name)?.status === 'serving' ? 'serving' : 'waiting';
 }

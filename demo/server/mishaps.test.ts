@@ -37,6 +37,46 @@ describe('the room', () => {
     await running;
   });
 
+  it('shows a restart as running, and refuses other faults and payments instead of queueing them', async () => {
+    const room = new Room(standIns().modules, () => undefined);
+    const restart = room.execute({ do: 'restart', node: 'node1' });
+    expect(room.view.runningCommands).toEqual([{ do: 'restart', node: 'node1' }]);
+
+    const laterCommands = await Promise.allSettled([
+      room.execute({ do: 'partition', groups: [['node1'], ['node2', 'node3']], lung: 'both' }),
+      room.execute({ do: 'spend', kind: 'far' }),
+      room.execute({ do: 'audit' }),
+    ]);
+    const refusal = { reason: { message: expect.stringContaining('Another action is still running') } };
+    expect(laterCommands).toMatchObject([refusal, refusal, refusal]);
+
+    await restart;
+    expect(room.view.runningCommands).toEqual([]);
+    expect(listActiveFaults(room.view)).toEqual([]);
+  });
+
+  it('accepts a fault while a payment is pending, but no second payment', async () => {
+    const room = new Room(standIns().modules, () => undefined);
+    room.applyEvent({ type: 'zeca', at: 0, zeca: { kind: 'far', amount: 1, attempts: [], isOver: false } });
+    await expect(room.execute({ do: 'spend', kind: 'twice' })).rejects.toThrow('still running');
+    await room.execute({ do: 'freeze', node: 'node1' });
+    expect(listActiveFaults(room.view)).toHaveLength(1);
+  });
+
+  it('refuses the faults of visitors during the tour', async () => {
+    const room = new Room(standIns().modules, () => undefined);
+    room.applyEvent({ type: 'tour', at: 0, tour: { running: true, steps: [] } });
+    await expect(room.execute({ do: 'heal-all' })).rejects.toThrow('The tour is running');
+  });
+
+  it('refuses a partition that is already active', async () => {
+    const room = new Room(standIns().modules, () => undefined);
+    const partition = () =>
+      room.execute({ do: 'partition', groups: [['node1'], ['node2', 'node3']], lung: 'both' });
+    await partition();
+    await expect(partition()).rejects.toThrow('already active');
+  });
+
   it('refuses a conflict across a partition, and names the reason', async () => {
     const room = new Room(standIns().modules, () => undefined);
     await room.execute({ do: 'partition', groups: [['node1'], ['node2', 'node3']], lung: 'both' });

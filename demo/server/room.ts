@@ -18,6 +18,7 @@ import { type RunContext } from 'aethel-chaos/plugin';
 import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
+import { type CommandObstacle, findCommandObstacle } from '../room/command-conflicts.ts';
 import type { Command } from '../room/commands.ts';
 import type { ConflictView, LogEntry, RoomEvent, RoomView } from '../room/model.ts';
 import { createEmptyRoomView, reduceRoom } from '../room/reducer.ts';
@@ -56,6 +57,22 @@ const REPLICATION_POLL_OPTIONS = { budgetMs: COMMAND_TIMEOUT_MS, everyMs: 50 } a
  * while no fault is active and no tour is running, and the `busy` limit applies otherwise.
  */
 const MAX_SESSION_AGE_MS = { calm: 1_800_000, busy: 7_200_000 };
+
+/** The messages with which a command is refused, in English and in Portuguese. */
+const OBSTACLE_MESSAGES: Readonly<Record<CommandObstacle, readonly [string, string]>> = {
+  tour: [
+    'The tour is running. Stop it, or wait until it ends.',
+    'O roteiro está em andamento. Interrompa-o ou aguarde o fim.',
+  ],
+  closed: [
+    'The books are closed for the audit. Wait a moment.',
+    'Os livros estão fechados para a auditoria. Aguarde.',
+  ],
+  busy: [
+    'Another action is still running. Wait until it ends, and try again.',
+    'Outra ação ainda está em andamento. Aguarde o fim e tente de novo.',
+  ],
+};
 
 export interface RoomDependencies {
   readonly cluster: RealCluster;
@@ -191,9 +208,29 @@ export class Room implements RoomHandlers {
   /**
    * Executes a command of the page. demo/room/commands.ts documents the commands.
    *
-   * @throws RoomRefusal if the command is not possible now.
+   * @throws RoomRefusal if the command is not possible now, for example because a conflicting command is running.
    */
   async execute(command: Command): Promise<void> {
+    const obstacle = findCommandObstacle(this.#view, command);
+    if (obstacle !== null) throw new RoomRefusal(...OBSTACLE_MESSAGES[obstacle]);
+
+    await this.#showAsRunning(command, () => this.#dispatch(command));
+  }
+
+  /** Lists the command in the view for as long as its work lasts. */
+  async #showAsRunning(command: Command, work: () => Promise<unknown>): Promise<void> {
+    const publish = (runningCommands: readonly Command[]): void =>
+      this.applyEvent({ type: 'runningCommands', at: Date.now(), runningCommands });
+
+    publish([...this.#view.runningCommands, command]);
+    try {
+      await work();
+    } finally {
+      publish(this.#view.runningCommands.filter((running) => running !== command));
+    }
+  }
+
+  async #dispatch(command: Command): Promise<void> {
     switch (command.do) {
       case 'cut':
         await this.#faults.cut(command.nodes, command.lung);
@@ -224,7 +261,6 @@ export class Room implements RoomHandlers {
         this.#requireSession();
         return this.#ledger?.payer.spend(command.kind);
       case 'audit':
-        this.#requireNoRunningTour();
         // If nothing has happened since the last audit, its evidence pack already covers what the visitors have seen.
         if (this.#hasActivitySinceAudit || this.evidencePackPath === null) await this.#runAudit();
         return;
@@ -232,6 +268,7 @@ export class Room implements RoomHandlers {
         return this.#startTour();
       case 'stop-tour':
         this.#runningTour?.stopController.abort();
+        await this.#runningTour?.finished;
         return;
     }
   }
@@ -246,13 +283,11 @@ export class Room implements RoomHandlers {
   }
 
   #runSessions(signal: AbortSignal): Promise<void> {
-    // This map outlives the sessions, because the page shows the longest pauses since the demo began.
-    const longestPauseMsBySite = new Map<string, number>();
     let monitor: LedgerMonitor;
 
     // The monitor is created before the ledger starts, so that it sees the session's whole history.
     const onOpening = (runContext: RunContext): void => {
-      monitor = new LedgerMonitor(runContext, longestPauseMsBySite, this.applyEvent);
+      monitor = new LedgerMonitor(runContext, this.applyEvent);
     };
     const onOpened = (session: Session): void => {
       const isSessionOpen = (): boolean => this.#sessions.current === session;
@@ -266,10 +301,7 @@ export class Room implements RoomHandlers {
   /** Returns the open session, or throws a `RoomRefusal` between two sessions. */
   #requireSession(): Session {
     if (this.#sessions.current !== null) return this.#sessions.current;
-    throw new RoomRefusal(
-      'The books are closed for the audit. Wait a moment.',
-      'Os livros estão fechados para a auditoria. Aguarde.',
-    );
+    throw new RoomRefusal(...OBSTACLE_MESSAGES.closed);
   }
 
   /** Heals all faults, closes the session, and logs the verdict of its audit. */
@@ -464,17 +496,8 @@ export class Room implements RoomHandlers {
     return client.get(key).catch(() => null);
   }
 
-  #requireNoRunningTour(): void {
-    if (this.#runningTour !== null)
-      throw new RoomRefusal(
-        'The tour is running. Stop it, or wait until it ends.',
-        'O roteiro está em andamento. Pare-o ou aguarde o fim.',
-      );
-  }
-
   /** Heals all faults and starts the tour. Resolves once the faults are healed, while the tour goes on. */
   async #startTour(): Promise<void> {
-    this.#requireNoRunningTour();
     const { payers } = this.#requireSession();
     const ledger = this.#ledger ?? assert.fail('an open session has its books');
 
@@ -492,8 +515,7 @@ export class Room implements RoomHandlers {
     const pace = this.#options.pace ?? PRESENTATION_PACE;
     const stopController = new AbortController();
 
-    // The tour already counts as running while the faults are being healed. During that time, it can be stopped, but it
-    // cannot be started a second time.
+    // The tour can already be stopped while the faults are being healed.
     const faultsHealed = this.#faults.healAll();
     const finished = faultsHealed
       .then(() => new Tour(dependencies, pace, stopController.signal).run())
@@ -517,7 +539,7 @@ export class Room implements RoomHandlers {
 
       if (this.#isSessionTooOld() && !isClosingOldSession) {
         isClosingOldSession = true;
-        void this.#runAudit()
+        void this.#showAsRunning({ do: 'audit' }, () => this.#runAudit())
           .catch((error: unknown) => this.#logError(error))
           .finally(() => {
             isClosingOldSession = false;

@@ -229,7 +229,7 @@ export class Tour {
     kind: SpendingView['kind'],
     expectedOutcomes: readonly string[],
   ): Promise<StepOutcome> {
-    const { payer, faults, getView } = this.#dependencies;
+    const { payer, getView } = this.#dependencies;
     // The demo's payer is called Zeca. This field of the view shows his latest attempt to spend money.
     const getSpending = (): SpendingView | null => getView().zeca;
 
@@ -237,10 +237,6 @@ export class Tour {
     payer.spend(kind);
     const hasFinished = await this.#waitFor(() => getSpending()?.isOver === true);
     if (!hasFinished) return FAILED;
-
-    // The expected outcomes apply only during the partition, which a visitor may have healed in the meantime.
-    const isPartitioned = faults.activeFaults.some((fault) => fault.request.kind === 'partition');
-    if (!isPartitioned) return { state: 'inconclusive', detail: null };
 
     // An outcome counts only if it comes with a valid receipt.
     const outcomes = getSpending()?.attempts.map(({ outcome, receipt }) =>
@@ -287,7 +283,7 @@ export class Tour {
       if (ledger === null) return false;
 
       const ledgerProcesses = ledger.sites.flatMap((site) => site.processes);
-      const areAllProcessesServing = ledgerProcesses.every(({ isServing }) => isServing);
+      const areAllProcessesServing = ledgerProcesses.every(({ state }) => state === 'serving');
       const groups = groupNodesByState(cluster);
       const areAllNodesInSync = groups.length === 1 && groups[0]?.nodes.length === cluster.nodes.length;
       return areAllProcessesServing && this.#areAllNodesInMode('P2P') && areAllNodesInSync;

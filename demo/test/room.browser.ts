@@ -11,7 +11,7 @@ import { readFile } from 'node:fs/promises';
 import { after, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import axeCore from 'axe-core';
-import type { Browser, Locator, Page } from 'playwright-core';
+import type { Browser, Locator, Page, Request } from 'playwright-core';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
@@ -19,6 +19,9 @@ import type { DemoProcess } from './demo-process.ts';
 
 /** Many times what is usual: the machine may be busy with something else. */
 const BUDGET = { timeout: 90_000 };
+/** The initial balances of the ledger's accounts add up to this amount. */
+const ISSUED_CENTS = 4_000_003_000;
+const TABS = ['payments', 'lattice', 'table', 'limits'];
 const LAB = `${import.meta.dirname}/../../gate/main.ts`;
 
 describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
@@ -54,6 +57,8 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
     await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
     await page.locator('[data-site="south"] .flow li').nth(2).waitFor(BUDGET);
+    await page.getByText('direct link').waitFor(BUDGET);
+    await recordMoney(page);
     await screenshot(page, 'story');
   });
 
@@ -84,14 +89,27 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
 
     await page.getByRole('button', { name: 'Cut between sites' }).click();
     await page.getByText('The sites cannot reach each other').waitFor(BUDGET);
-    assert.equal(await page.locator('.link.is-cut').count(), 1);
+    // The cut severs the direct link, and the north's link to the shared node.
+    assert.equal(await page.locator('.link.is-direct.is-cut').count(), 1);
+    assert.equal(await page.locator('.link.is-cut').count(), 2);
     assert.deepEqual(await spend(page, 'Pay in the south'), ['funds-unreachable']);
     assert.deepEqual(await spend(page, 'Try to spend it twice'), ['settled', 'funds-unreachable']);
+
+    await page.getByRole('button', { name: 'Receipt' }).first().click();
+    const receipt = page.getByRole('dialog', { name: 'Receipt' });
+    assert.match(
+      await receipt.innerText(),
+      /settled.*R\$1,000\.00.*Zeca.*Aurora.*North.*signature is valid/s,
+    );
+    await screenshot(page, 'receipt');
+    assert.deepEqual(await axe(page), []);
     const [download] = await Promise.all([
       page.waitForEvent('download', BUDGET),
-      page.getByRole('link', { name: 'Receipt' }).first().click(),
+      receipt.getByRole('link', { name: 'Download the JSON' }).click(),
     ]);
     assert.match(await readFile(await download.path(), 'utf8'), /"signature".*Zeca/);
+    await receipt.getByRole('button', { name: 'Close' }).click();
+
     await screenshot(page, 'payments');
     assert.deepEqual(await axe(page), []);
     await page.getByRole('button', { name: 'Heal the cut' }).click();
@@ -155,12 +173,18 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await moreWrites(page, 20);
     await page.locator('[data-process="north-2"]').click();
     await page.locator('.header.is-down').getByText('North does not pay').waitFor(BUDGET);
-    await page.getByText(/Not paying: [4-9]\d payments/).waitFor(BUDGET);
+    // The oldest of 120 waiting payments has passed its deadline.
+    await page.getByText(/Not paying: (1[2-9]|[2-9]\d)\d payments/).waitFor(BUDGET);
+    assert.ok((await readMeasure(page, 'in-doubt')) >= 50);
     await screenshot(page, 'outage');
     assert.deepEqual(await axe(page), []);
     for (const name of ['north-1', 'north-2']) await page.locator(`[data-process="${name}"]`).click();
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
-    assert.match(await page.locator('[data-pause="north"] b').innerText(), /^([3-9]|\d\d)\.\d+ s$/);
+    assert.match(await page.locator('[data-measure="pause-north"] b').innerText(), /^\d\d\.\d s$|min$/);
+    await shows(() => readMeasure(page, 'in-doubt'), 0);
+    assert.ok((await readMeasure(page, 'expired')) > 0);
+    assert.ok((await readMeasure(page, 'refused')) > 0);
+    assert.ok((await readMeasure(page, 'availability')) < 99.9);
     assert.equal(await page.locator('.checks [data-verdict="fail"]').count(), 0);
   });
 
@@ -183,6 +207,66 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByRole('button', { name: 'Heal all' }).click();
     for (const name of ['Light theme', 'Dark theme', /^PT/, /^EN/, 'Table', 'Lattice'])
       await page.getByRole('button', { name }).click();
+  });
+
+  step('shows a restart as running, and disables the buttons that would have to wait for it', async () => {
+    await page.getByRole('button', { name: 'Payments' }).click();
+    await choose(page, 'node1');
+    await page.getByRole('button', { name: 'Restart' }).click();
+    // One look sees all three facts, because the restart may end at any moment.
+    await page
+      .locator('.room:has(.running-command:text("Restarting node1")):has([aria-busy="true"]:text("Restart"))')
+      .getByRole('button', { name: 'Cut between sites', disabled: true })
+      .waitFor(BUDGET);
+    await screenshot(page, 'restarting');
+    await page.getByText('Two sites settle payments').waitFor(BUDGET);
+  });
+
+  step('shows the processes of a site without a quorum as waiting, and not as dead', async () => {
+    for (const name of ['node1', 'node2']) {
+      await choose(page, name);
+      await page.getByRole('button', { name: 'Kill', exact: true }).click();
+    }
+    await page.locator('[data-site="north"] [data-state="waiting"]').first().waitFor(BUDGET);
+    assert.equal(await page.locator('[data-state="stopped"]').count(), 0);
+    await screenshot(page, 'waiting');
+    await page.getByRole('button', { name: 'Heal all' }).click();
+    await page.getByText('Two sites settle payments').waitFor(BUDGET);
+  });
+
+  step('runs one fault when all buttons are pressed in quick succession, and queues none', async () => {
+    await choose(page, 'node4');
+    await page.getByRole('button', { name: 'Restart' }).click({ trial: true });
+    const sentCommands: string[] = [];
+    const recordCommand = (request: Request): void => {
+      if (request.method() === 'POST') sentCommands.push(request.postDataJSON().do);
+    };
+    page.on('request', recordCommand);
+
+    // Each button is pressed twice. The page gets time to render between two clicks, but the server's responses do not.
+    await page.evaluate(`(async () => {
+      const realFetch = window.fetch;
+      const allPressed = Promise.withResolvers();
+      window.fetch = (...args) => allPressed.promise.then(() => realFetch(...args));
+      const buttons = [...document.querySelectorAll('button[aria-busy]')];
+      const restartButton = buttons.find((button) => button.textContent === 'Restart');
+      for (const button of [restartButton, ...buttons, ...buttons]) {
+        button.click();
+        await new Promise((resolve) => setTimeout(resolve));
+      }
+      window.fetch = realFetch;
+      allPressed.resolve();
+    })()`);
+
+    await page
+      .locator('[aria-busy="true"]')
+      .first()
+      .waitFor({ state: 'detached', ...BUDGET });
+    page.off('request', recordCommand);
+    assert.deepEqual(sentCommands.toSorted(), ['conflict', 'restart']);
+    await page.getByText('Two sites settle payments').waitFor(BUDGET);
+    assert.equal(await page.locator('.fault').count(), 0);
+    await page.getByRole('button', { name: 'Lattice' }).click();
   });
 
   step('shows a killed node as gone, and started again with the colour of the others', async () => {
@@ -230,6 +314,24 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await moreWrites(page, 10);
   });
 
+  step(
+    'has shown one total all the time, which is the sum of the sites and the money in transit',
+    async () => {
+      const amounts = (await page.evaluate('[...window.shownMoney]')) as readonly string[];
+      assert.ok(amounts.length > 1, 'money has moved between the sites');
+      for (const line of amounts) {
+        const [north = 0, south = 0, inTransit = 0, total] = line.split(' ').map(Number);
+        assert.deepEqual([north + south + inTransit, total], [ISSUED_CENTS, ISSUED_CENTS]);
+      }
+    },
+  );
+
+  step('states its limits', async () => {
+    await page.getByRole('button', { name: 'Limits' }).click();
+    const text = await page.locator('.limits').innerText();
+    assert.match(text, /read every payment.*One token.*no account statements.*no receipt.*offline wallets/s);
+  });
+
   step('hands out a pack of the session that `verify` accepts, and goes on paying', async () => {
     const verified = await evidence(page);
     assert.match(verified, /control-room/);
@@ -244,8 +346,8 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       step(`has nothing that axe complains of: ${theme}, ${language}`, async () => {
         const other = await open(`?lang=${language}&theme=${theme}`, { width: 1280, height: 720 });
         await other.locator('.site').nth(1).waitFor(BUDGET);
-        for (const [index, view] of ['payments', 'lattice', 'table'].entries()) {
-          await other.locator('.tabs button').nth(index).click();
+        for (const view of TABS) {
+          await other.locator(`[data-tab="${view}"]`).click();
           await screenshot(other, `${view}-${theme}-${language}`);
           // The words of one language and the colours of the other theme were looked at with the other two pages.
           if (view === 'payments' || (theme === 'dark') === (language === 'en'))
@@ -267,25 +369,32 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await other.close();
   });
 
-  step('fits a phone, without scrolling sideways', async () => {
-    const phone = await open('?lang=pt&theme=light', { width: 390, height: 844 });
-    // The width of every frame counts, the first ones too.
-    await phone.addInitScript(`
-      window.widest = 0;
-      (function look() {
-        widest = Math.max(widest, document.documentElement?.scrollWidth ?? 0);
-        requestAnimationFrame(look);
-      })();`);
-    await phone.reload();
-    await phone.locator('.site').nth(1).waitFor(BUDGET);
-    assert.deepEqual(await axe(phone), []);
-    assert.ok(await phone.locator('.story').evaluate((story) => story.scrollWidth <= story.clientWidth));
-    await screenshot(phone, 'phone');
-    await phone.locator('.tabs button').nth(1).click();
-    await glyphs(phone).nth(4).waitFor(BUDGET);
-    assert.equal(await phone.evaluate('widest'), 390);
-    await phone.close();
-  });
+  for (const language of ['en', 'pt']) {
+    step(`fits a phone, without scrolling sideways: ${language}`, async () => {
+      const phone = await open(`?lang=${language}&theme=light`, { width: 390, height: 844 });
+      // The width of every frame counts, the first ones too.
+      await phone.addInitScript(`
+        window.widest = 0;
+        (function look() {
+          widest = Math.max(widest, document.documentElement?.scrollWidth ?? 0);
+          requestAnimationFrame(look);
+        })();`);
+      await phone.reload();
+      await phone.locator('.site').nth(1).waitFor(BUDGET);
+      assert.deepEqual(await axe(phone), []);
+      assert.ok(await phone.locator('.story').evaluate((story) => story.scrollWidth <= story.clientWidth));
+
+      await phone.locator('.attempt button').first().click();
+      await screenshot(phone, `phone-receipt-${language}`);
+      await phone.keyboard.press('Escape');
+      for (const view of TABS) {
+        await phone.locator(`[data-tab="${view}"]`).click();
+        await screenshot(phone, `phone-${view}-${language}`, { fullPage: true });
+      }
+      assert.equal(await phone.evaluate('widest'), 390);
+      await phone.close();
+    });
+  }
 
   step('shows no motion to those who asked for none', async () => {
     const still = await open('?lang=en', { width: 1280, height: 720 }, 'reduce');
@@ -331,7 +440,7 @@ async function choose(page: Page, name: string): Promise<void> {
 /** @returns the outcomes of Zeca's attempts, once their receipts are checked */
 async function spend(page: Page, button: string): Promise<readonly string[]> {
   const ids = (): Promise<readonly (string | null)[]> =>
-    page.locator('.attempt a').evaluateAll((all) => all.map((one) => one.getAttribute('download')));
+    page.locator('[data-receipt]').evaluateAll((all) => all.map((one) => one.getAttribute('data-receipt')));
   const [before] = await ids();
   await page.getByRole('button', { name: button }).click();
   await shows(async () => ![undefined, before].includes((await ids())[0]), true);
@@ -341,6 +450,21 @@ async function spend(page: Page, button: string): Promise<readonly string[]> {
   return page
     .locator('.attempt')
     .evaluateAll((all) => all.map((one) => one.getAttribute('data-outcome') ?? ''));
+}
+
+async function readMeasure(page: Page, name: string): Promise<number> {
+  const text = await page.locator(`[data-measure="${name}"] b`).innerText();
+  return Number.parseFloat(text.replaceAll(',', ''));
+}
+
+/** Makes the page collect each combination of amounts that it shows, as cents, in the set `shownMoney`. */
+async function recordMoney(page: Page): Promise<void> {
+  await page.evaluate(`
+    window.shownMoney = new Set();
+    new MutationObserver(() => {
+      const cents = [...document.querySelectorAll('[data-money]')].map((one) => one.textContent.replace(/\\D/g, ''));
+      if (cents.length === 4) shownMoney.add(cents.join(' '));
+    }).observe(document.body, { subtree: true, childList: true, characterData: true });`);
 }
 
 /** @returns what `verify` says about the pack that the button downloads */

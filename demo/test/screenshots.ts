@@ -34,7 +34,7 @@ if (NO_CHROMIUM !== false) {
 
 async function takePictures(en: Page, pt: Page): Promise<void> {
   const press = (name: string): Promise<void> => en.getByRole('button', { name, exact: true }).click();
-  for (const page of [en, pt]) await page.locator('.tabs button').nth(1).click();
+  for (const page of [en, pt]) await page.locator('[data-tab="lattice"]').click();
   await en.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
   await moreWrites(en, 120);
 
@@ -47,11 +47,11 @@ async function takePictures(en: Page, pt: Page): Promise<void> {
   await press('Heal all');
   await en.locator('[data-mode="P2P"]').nth(4).waitFor(BUDGET);
 
-  for (const page of [en, pt]) await page.locator('.tabs button').nth(0).click();
+  for (const page of [en, pt]) await page.locator('[data-tab="payments"]').click();
   await press('Cut between sites');
   await en.getByText('✓ verified').waitFor(BUDGET);
   await press('Try to spend it twice');
-  await en.getByRole('link', { name: 'Receipt' }).nth(1).waitFor(BUDGET);
+  await en.getByRole('button', { name: 'Receipt' }).nth(1).waitFor(BUDGET);
   await moreWrites(en, 40);
   await picture(en, 'payments-en');
   await picture(pt, 'payments-pt');

@@ -50,9 +50,14 @@ const AccountsResponse = z.object({
   is_consistent: z.boolean(),
   /** The latest entry of each site's hash chain. `frozen` means that the process cannot reach that site. */
   sites: z.array(z.object({ name: z.string(), sequence: z.number(), hash: z.string(), frozen: z.boolean() })),
-  /** `shares` is the part of the balance that each site holds, by the name of the site. */
+  /** `shares` is the part of the balance that each site holds, by the name of the site. The rest is in transit. */
   accounts: z.array(
-    z.object({ name: z.string(), balance: z.number(), shares: z.record(z.string(), z.number()) }),
+    z.object({
+      name: z.string(),
+      balance: z.number(),
+      shares: z.record(z.string(), z.number()),
+      in_transit: z.number(),
+    }),
   ),
 });
 export type AccountsReport = z.infer<typeof AccountsResponse>;

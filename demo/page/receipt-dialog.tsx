@@ -1,0 +1,57 @@
+/** A dialog of the demo's page that shows what a payment's receipt proves, and offers the signed JSON as a download. */
+import { useEffect, useRef } from 'preact/hooks';
+import type { PaymentAttempt, ReceiptView } from '../room/model.ts';
+import { usePage } from './page-context.ts';
+
+interface ReceiptDialogProps {
+  readonly attempt: PaymentAttempt;
+  readonly receipt: ReceiptView;
+  readonly onClose: () => void;
+}
+
+export function ReceiptDialog({ attempt, receipt, onClose }: ReceiptDialogProps) {
+  const { texts, formatter } = usePage();
+  const dialogRef = useRef<HTMLDialogElement>(null);
+  useEffect(() => dialogRef.current?.showModal(), []);
+
+  const { receiptDialog: labels, paymentsView } = texts;
+  const rows = [
+    [labels.outcome, paymentsView.outcomes[attempt.outcome]],
+    [labels.amount, formatter.formatMoney(receipt.amount)],
+    [labels.payer, receipt.from],
+    [labels.payee, attempt.to],
+    [labels.acceptedAt, formatter.formatDateTime(receipt.acceptedAt)],
+    [labels.site, paymentsView.getSiteName(attempt.site)],
+    [labels.entry, formatter.formatCount(receipt.entry)],
+    [labels.id, receipt.id],
+  ];
+
+  return (
+    <dialog ref={dialogRef} class="receipt" aria-labelledby="receipt-title" onClose={onClose}>
+      <h2 id="receipt-title">{paymentsView.receipt}</h2>
+      <dl>
+        {rows.map(([label, value]) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+      <p class={receipt.isValid ? 'is-good' : 'is-bad'}>
+        {receipt.isValid ? `✓ ${labels.validNote}` : paymentsView.invalidReceipt}
+      </p>
+      <div class="button-row">
+        <a
+          class="button"
+          href={`data:application/json,${encodeURIComponent(receipt.json)}`}
+          download={`${receipt.id}.json`}
+        >
+          {labels.downloadButton}
+        </a>
+        <button type="button" class="button is-quiet" onClick={() => dialogRef.current?.close()}>
+          {texts.closeButton}
+        </button>
+      </div>
+    </dialog>
+  );
+}
