@@ -10,7 +10,9 @@
  */
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 import type { Command } from '../room/commands.ts';
+import type { TourStepName } from '../room/model.ts';
 import { Controls } from './controls.tsx';
+import { DrillControls } from './drill-controls.tsx';
 import { NodeSearch } from './node-search.tsx';
 import { createNumberFormatter } from './number-formatter.ts';
 import { Graph } from './graph.tsx';
@@ -27,7 +29,7 @@ import { ServiceMeasures } from './service-measures.tsx';
 import { useSettings } from './settings.ts';
 import { useRoomState } from './room-store.ts';
 import type { RoomStore } from './room-store.ts';
-import { PaymentsView } from './payments-view.tsx';
+import { PayerControls, PaymentsView } from './payments-view.tsx';
 import { TableView } from './table-view.tsx';
 import { Toast } from './toast.tsx';
 import { TourCaption } from './tour-caption.tsx';
@@ -36,8 +38,17 @@ import { TrafficChart } from './traffic-chart.tsx';
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE };
 
 /** The tabs of the main panel. The `lattice` tab shows the cluster as a graph. */
-const TABS = ['payments', 'lattice', 'table', 'limits'] as const;
+const TABS = ['payments', 'drill', 'lattice', 'table', 'limits'] as const;
 type Tab = (typeof TABS)[number];
+
+/** The tab that shows the effect of a step of the tour. All other steps use the tab `payments`. */
+const TAB_BY_TOUR_STEP: Partial<Record<TourStepName, Tab>> = {
+  cutP2p: 'lattice',
+  cutHttp: 'lattice',
+  destroy: 'drill',
+  takeOver: 'drill',
+  audit: 'drill',
+};
 
 interface AppProps {
   readonly store: RoomStore;
@@ -91,8 +102,7 @@ export function App({ store }: AppProps) {
   const announcedStep = view?.tour?.steps.find((step) => step.state === 'announced')?.name;
   useEffect(() => {
     if (announcedStep === undefined) return;
-    const isTransportOutage = announcedStep === 'cutP2p' || announcedStep === 'cutHttp';
-    setActiveTab(isTransportOutage ? 'lattice' : 'payments');
+    setActiveTab(TAB_BY_TOUR_STEP[announcedStep] ?? 'payments');
   }, [announcedStep]);
 
   if (view === null) return <p class="connecting">{texts.connecting}</p>;
@@ -138,7 +148,16 @@ export function App({ store }: AppProps) {
             {isSearchVisible && <NodeSearch setSearchText={setSearchText} />}
             <TourCaption />
             {activeTab === 'lattice' && <Graph isDrawing={isDrawing} endDrawing={endDrawing} />}
-            {activeTab === 'payments' && <PaymentsView />}
+            {activeTab === 'payments' && (
+              <PaymentsView>
+                <PayerControls />
+              </PaymentsView>
+            )}
+            {activeTab === 'drill' && (
+              <PaymentsView>
+                <DrillControls />
+              </PaymentsView>
+            )}
             {activeTab === 'table' && <TableView />}
             {activeTab === 'limits' && <LimitsView />}
             {isDrawing && <p class="drawing-hint">{texts.drawHint}</p>}

@@ -91,6 +91,7 @@ function getSeverity(entry: LogEntry): 'plain' | 'good' | 'warn' | 'bad' {
       if (entry.verdict === 'pass') return 'good';
       return entry.verdict === 'fail' ? 'bad' : 'warn';
     case 'conflict':
+    case 'takeover':
       return 'warn';
     case 'ended':
     // `settled` means that a conflict on a key has been resolved.

@@ -5,7 +5,7 @@
  * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
  */
 import type { Command } from '../room/commands.ts';
-import type { CutLung, FaultRequest, LogEntry } from '../room/model.ts';
+import type { CutLung, DrillView, FaultRequest, LogEntry, TakeoverResult } from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { NumberFormatter } from './number-formatter.ts';
 import { describeFault } from './page-texts.ts';
@@ -42,6 +42,7 @@ export const ENGLISH: PageTexts = {
   lattice: 'Lattice',
   payments: 'Payments',
   table: 'Table',
+  drill: 'Disaster drill',
   limits: 'Limits',
   limitsIntroduction: 'This ledger demonstrates resilience. It is not a complete payment system.',
   limitDescriptions: [
@@ -221,6 +222,19 @@ export const ENGLISH: PageTexts = {
       'payments-go-on': 'No single failure stops a site',
     },
   },
+  drillView: {
+    destroyButton: 'Destroy the north',
+    isolateButton: 'Only isolate it',
+    takeOverButton: 'Take over',
+    returnButton: 'Reconnect the old site',
+    explanation:
+      'The north loses its links, and pays on for a moment. Then it is destroyed, or it only seems to be. No program can tell the difference, so you decide as the operator, and take it over with one command.',
+    successorNote: 'taken over: now on the south’s nodes',
+    recoveryLabel: 'Recovery time after the command',
+    describeOutage: (duration) => `${duration} after the loss`,
+    lostLabel: 'Settled payments lost',
+    describeLostAmount: (amount) => `${amount} to reimburse, by their receipts`,
+  },
   receiptDialog: {
     outcome: 'Outcome',
     amount: 'Amount',
@@ -290,10 +304,23 @@ export const ENGLISH: PageTexts = {
       hypothesis: 'The cut is healed. The nodes catch up by themselves.',
       conclusion: 'All nodes have the same state again.',
     }),
+    destroy: () => ({
+      title: 'A data centre is lost',
+      hypothesis: 'The north is cut off, pays on for a moment, and is destroyed. The south goes on paying.',
+      conclusion: 'The south pays. The money of the north is frozen until a person decides.',
+    }),
+    takeOver: () => ({
+      title: 'Takeover',
+      hypothesis:
+        'One command of the operator restarts the north on the remaining nodes, and payments resume.',
+      conclusion:
+        'The north pays again. What it settled while cut off is lost, and the receipts identify it.',
+    }),
     audit: () => ({
       title: 'Audit',
       hypothesis: 'The books are closed. They match every response that the payers got.',
-      conclusion: 'No overdraft, and no payment doubled, lost or pending. Evidence has the proof.',
+      conclusion:
+        'No overdraft, nothing paid twice, and every lost payment is listed. Evidence has the proof.',
     }),
   },
   stepStates: {
@@ -312,6 +339,8 @@ export const ENGLISH: PageTexts = {
         return `${formatter.formatCount(detail.transfers)} settled payments`;
       case 'pause':
         return `longest pause ${formatter.formatDuration(detail.ms)}`;
+      case 'takeover':
+        return describeTakeover(detail.result, formatter);
       case 'stalled':
         return 'payments no longer settle';
       case 'violation':
@@ -347,6 +376,7 @@ function describePaymentStatus(stalledSites: readonly string[]): string {
 
 function describeRunningCommand(command: Command): string {
   if (command.do === 'restart') return `Restarting ${command.node} …`;
+  if (command.do === 'take-over') return 'Taking over …';
   if (command.do === 'audit') return 'Auditing …';
 
   const isHealing = command.do === 'heal' || command.do === 'heal-all' || command.do === 'tour';
@@ -374,6 +404,8 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
       const pause = formatter.formatDuration(situation.pauseMs);
       return `The ${situation.site} has settled nothing for ${pause}. Payers wait.`;
     }
+    case 'drill':
+      return describeDrill(situation.drill);
     case 'split':
       return 'The sites cannot reach each other. Each goes on paying from the money that it holds.';
     case 'rejoining':
@@ -393,6 +425,21 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
     case 'closed':
       return 'The books are closed for the audit. Payments resume in a moment, on a new ledger.';
   }
+}
+
+function describeDrill({ how, stage }: DrillView): string {
+  if (stage === 'returned')
+    return 'The old north has learned of the takeover, and has stopped itself. Evidence ends the drill.';
+  if (stage === 'taken-over')
+    return 'The north is taken over, and pays from the remaining nodes. Evidence ends the drill.';
+
+  return how === 'destroyed'
+    ? 'The north is destroyed. Its money is frozen until the operator takes it over.'
+    : 'The north seems lost, but pays on behind the cut. A takeover will lose those payments.';
+}
+
+function describeTakeover({ recoveryMs, lostCount }: TakeoverResult, formatter: NumberFormatter): string {
+  return `recovery time ${formatter.formatDuration(recoveryMs)} · payments lost: ${formatter.formatCount(lostCount)}`;
 }
 
 function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
@@ -422,6 +469,8 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
     }
     case 'paying':
       return `${getSiteName(entry.site)} ${entry.isPaying ? 'pays again' : 'has stopped paying'}`;
+    case 'takeover':
+      return `Takeover: ${describeTakeover(entry.result, formatter)}`;
     case 'audited': {
       const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusive';
       return `Audit: ${verdict}. A new ledger starts.`;

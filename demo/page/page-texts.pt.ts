@@ -6,7 +6,7 @@
  * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
  */
 import type { Command } from '../room/commands.ts';
-import type { CutLung, FaultRequest, LogEntry } from '../room/model.ts';
+import type { CutLung, DrillView, FaultRequest, LogEntry, TakeoverResult } from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { NumberFormatter } from './number-formatter.ts';
 import { describeFault } from './page-texts.ts';
@@ -43,6 +43,7 @@ export const PORTUGUESE: PageTexts = {
   lattice: 'Malha',
   payments: 'Pagamentos',
   table: 'Tabela',
+  drill: 'Desastre',
   limits: 'Limites',
   limitsIntroduction: 'Este livro-razão demonstra resiliência. Não é um sistema de pagamentos completo.',
   limitDescriptions: [
@@ -223,6 +224,19 @@ export const PORTUGUESE: PageTexts = {
       'payments-go-on': 'Nenhuma falha única derruba um site',
     },
   },
+  drillView: {
+    destroyButton: 'Destruir o Norte',
+    isolateButton: 'Apenas isolar',
+    takeOverButton: 'Ativar contingência',
+    returnButton: 'Religar o site antigo',
+    explanation:
+      'O Norte perde a comunicação e ainda liquida por um instante. Depois é destruído, ou apenas parece ter sido. Nenhum programa distingue os dois casos: você decide, como operador, e ativa a contingência com um comando.',
+    successorNote: 'em contingência: agora nos nós do Sul',
+    recoveryLabel: 'Recuperação após o comando',
+    describeOutage: (duration) => `${duration} após a perda do site`,
+    lostLabel: 'Pagamentos liquidados perdidos',
+    describeLostAmount: (amount) => `${amount} a ressarcir, pelos comprovantes`,
+  },
   receiptDialog: {
     outcome: 'Resultado',
     amount: 'Valor',
@@ -292,11 +306,21 @@ export const PORTUGUESE: PageTexts = {
       hypothesis: 'O corte é desfeito. Os nós se atualizam sozinhos.',
       conclusion: 'Todos os nós têm de novo os mesmos dados.',
     }),
+    destroy: () => ({
+      title: 'Perda de um data center',
+      hypothesis: 'O Norte é isolado, ainda liquida por um instante e é destruído. O Sul segue liquidando.',
+      conclusion: 'O Sul segue no ar. O dinheiro do Norte fica indisponível até que uma pessoa decida.',
+    }),
+    takeOver: () => ({
+      title: 'Contingência',
+      hypothesis: 'Um comando do operador reativa o Norte nos nós restantes, e os pagamentos voltam.',
+      conclusion: 'O Norte voltou. O que ele liquidou isolado se perdeu, e os comprovantes mostram o quê.',
+    }),
     audit: () => ({
       title: 'Auditoria',
       hypothesis: 'Os livros são fechados. Eles batem com cada resposta dada aos pagadores.',
       conclusion:
-        'Nenhum saldo negativo, nenhum pagamento duplicado, perdido ou pendente. A prova está em Evidências.',
+        'Sem saldo negativo nem duplicidade, e toda perda está listada. A prova está em Evidências.',
     }),
   },
   stepStates: {
@@ -315,6 +339,8 @@ export const PORTUGUESE: PageTexts = {
         return `${formatter.formatCount(detail.transfers)} pagamentos liquidados`;
       case 'pause':
         return `maior pausa ${formatter.formatDuration(detail.ms)}`;
+      case 'takeover':
+        return describeTakeover(detail.result, formatter);
       case 'stalled':
         return 'os pagamentos deixaram de ser liquidados';
       case 'violation':
@@ -350,6 +376,7 @@ function describePaymentStatus(stalledSites: readonly string[]): string {
 
 function describeRunningCommand(command: Command): string {
   if (command.do === 'restart') return `Reiniciando ${command.node} …`;
+  if (command.do === 'take-over') return 'Ativando a contingência …';
   if (command.do === 'audit') return 'Auditando …';
 
   const isHealing = command.do === 'heal' || command.do === 'heal-all' || command.do === 'tour';
@@ -377,6 +404,8 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
       const pause = formatter.formatDuration(situation.pauseMs);
       return `O site ${getSiteName(situation.site)} está fora do ar há ${pause}. Os pagadores aguardam.`;
     }
+    case 'drill':
+      return describeDrill(situation.drill);
     case 'split':
       return 'Os sites estão sem comunicação entre si. Cada um segue liquidando com o dinheiro que detém.';
     case 'rejoining':
@@ -396,6 +425,21 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
     case 'closed':
       return 'Os livros estão fechados para a auditoria. Os pagamentos voltam em instantes, num novo livro-razão.';
   }
+}
+
+function describeDrill({ how, stage }: DrillView): string {
+  if (stage === 'returned')
+    return 'O site antigo soube da contingência e parou sozinho. O botão Evidências encerra o simulado.';
+  if (stage === 'taken-over')
+    return 'O Norte opera em contingência, nos nós restantes. O botão Evidências encerra o simulado.';
+
+  return how === 'destroyed'
+    ? 'O site Norte foi destruído. Seu dinheiro fica indisponível até o operador ativar a contingência.'
+    : 'O site Norte parece perdido, mas segue liquidando isolado. Na contingência, esses pagamentos se perdem.';
+}
+
+function describeTakeover({ recoveryMs, lostCount }: TakeoverResult, formatter: NumberFormatter): string {
+  return `recuperação em ${formatter.formatDuration(recoveryMs)} · pagamentos perdidos: ${formatter.formatCount(lostCount)}`;
 }
 
 function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
@@ -426,6 +470,8 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
     }
     case 'paying':
       return `O site ${getSiteName(entry.site)} ${entry.isPaying ? 'voltou ao ar' : 'ficou fora do ar'}`;
+    case 'takeover':
+      return `Contingência: ${describeTakeover(entry.result, formatter)}`;
     case 'audited': {
       const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusiva';
       return `Auditoria: ${verdict}. Começa um novo livro-razão.`;

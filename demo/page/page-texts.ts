@@ -46,6 +46,7 @@ export interface PageTexts {
   readonly lattice: string;
   readonly payments: string;
   readonly table: string;
+  readonly drill: string;
   readonly limits: string;
 
   // The tab that states what the ledger does not do.
@@ -130,6 +131,7 @@ export interface PageTexts {
 
   // The content of the payments tab.
   readonly paymentsView: PaymentsViewTexts;
+  readonly drillView: DrillViewTexts;
   readonly receiptDialog: ReceiptDialogTexts;
 
   // The column headings of the table of nodes.
@@ -199,6 +201,22 @@ interface PaymentsViewTexts {
   readonly checksHeading: string;
   /** The claim that each of the ledger's checkers tests, keyed by the checker's name. */
   readonly checks: Readonly<Record<string, string>>;
+}
+
+/** The texts of the drill in which the ledger loses its north site. */
+interface DrillViewTexts {
+  readonly destroyButton: string;
+  readonly isolateButton: string;
+  readonly takeOverButton: string;
+  readonly returnButton: string;
+  /** Explains the drill. It is shown until the drill has a result. */
+  readonly explanation: string;
+  /** The note on the site once it has been taken over. */
+  readonly successorNote: string;
+  readonly recoveryLabel: string;
+  readonly describeOutage: (formattedDuration: string) => string;
+  readonly lostLabel: string;
+  readonly describeLostAmount: (formattedAmount: string) => string;
 }
 
 export interface MeasureTexts {

@@ -1,10 +1,12 @@
 /**
- * The payments tab of the demo's page. It presents the payment ledger that runs on the cluster.
+ * The payments tab of the demo's page, which the tab of the drill reuses with other controls. It presents the
+ * payment ledger that runs on the cluster.
  *
  * The ledger has two sites. Each site has its own nodes and ledger processes, and one further node serves both sites.
  * The tab shows each site's money and recent payments, and the results of the ledger's correctness checks. A visitor
  * can also make payments as Zeca, a fictional customer.
  */
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Command } from '../room/commands.ts';
 import { splitNodesBySite } from '../room/model.ts';
@@ -25,7 +27,8 @@ const VERDICT_CLASSES = { pass: 'is-good', fail: 'is-bad', unknown: 'quiet' } as
 /** Zeca can pay at the site that does not hold his money (`far`), or at both sites at once (`twice`). */
 const SPEND_KINDS = ['far', 'twice'] as const;
 
-export function PaymentsView() {
+/** @param children The controls below the picture of the ledger. */
+export function PaymentsView({ children }: { readonly children: ComponentChildren }) {
   const { view, texts, formatter } = usePage();
   // `books` is the state of the ledger. It is null until the ledger has opened.
   const { books: ledger } = view;
@@ -45,7 +48,7 @@ export function PaymentsView() {
       )}
       <SiteMap ledger={ledger} />
       <div class="story-foot">
-        <PayerControls />
+        {children}
         <CheckerResults ledger={ledger} />
       </div>
     </div>
@@ -53,7 +56,7 @@ export function PaymentsView() {
 }
 
 /** Shows the buttons that cut the network between the sites and make Zeca pay, and the results of his payments. */
-function PayerControls() {
+export function PayerControls() {
   const { view, texts } = usePage();
   // The state of Zeca's latest spending. It is null until a visitor has made him pay.
   const { zeca: spending } = view;
@@ -66,7 +69,7 @@ function PayerControls() {
     : { do: 'partition', groups: splitNodesBySite(view), lung: 'both' };
 
   return (
-    <div class="zeca">
+    <div class="story-controls">
       <div class="button-row">
         <CommandButton command={partitionCommand} class={isPartitioned ? 'button is-heal' : 'button'}>
           {isPartitioned ? texts.paymentsView.healCutButton : texts.paymentsView.cutSitesButton}

@@ -55,6 +55,7 @@ function SiteCard({ site, money }: { readonly site: SiteView; readonly money: nu
   // `books` is the state of the ledger. No site pays while the ledger is closed for an audit, so that is not a stall.
   const isLedgerOpen = ledger !== null && !ledger.isClosed;
   const isStalled = isLedgerOpen && !site.isPaying;
+  const isTakenOver = view.drill?.site === site.name && view.drill.stage !== 'lost';
   // A stalled site shows a warning in the first row of its list, so it has room for one payment less.
   const visiblePayments = isStalled ? site.recent.slice(1) : site.recent;
 
@@ -71,12 +72,13 @@ function SiteCard({ site, money }: { readonly site: SiteView; readonly money: nu
           <b data-money={site.name}>{money === undefined ? '–' : formatter.formatMoney(money)}</b>
         </span>
       </div>
+      {isTakenOver && <p class="site-note is-warn">{texts.drillView.successorNote}</p>}
       <ul class="machines" aria-label={siteTexts.machinesLabel}>
         {site.nodes.map((name) => (
           <NodeButton key={name} name={name} />
         ))}
-        {site.processes.map(({ name, state }, index) => (
-          <ProcessButton key={name} name={name} processNumber={index + 1} state={state} />
+        {site.processes.map(({ name, state }) => (
+          <ProcessButton key={name} name={name} state={state} />
         ))}
       </ul>
       <ol class="flow" aria-label={texts.payments}>
@@ -100,17 +102,17 @@ function SiteCard({ site, money }: { readonly site: SiteView; readonly money: nu
 
 interface ProcessButtonProps {
   readonly name: string;
-  /** The position of the process within its site, starting at 1. */
-  readonly processNumber: number;
   readonly state: ProcessState;
 }
 
 /** Shows a ledger process. A click kills the process, or starts it again if it has been killed. */
-function ProcessButton({ name, processNumber, state }: ProcessButtonProps) {
+function ProcessButton({ name, state }: ProcessButtonProps) {
   const { view, texts } = usePage();
   const killFault = listActiveFaults(view).find(
     ({ request }) => request.kind === 'kill-ledger' && request.process === name,
   );
+  // The name of a process ends in its number, as in `north-1`.
+  const processNumber = Number(name.split('-').at(-1));
   const isKilled = killFault !== undefined;
   const shownState = isKilled ? 'stopped' : state;
   const actionLabel = texts.paymentsView.describeProcessAction(isKilled);

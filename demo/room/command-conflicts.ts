@@ -3,7 +3,7 @@
  * a running command, and the page disables that command's button. A click therefore never waits unseen in a queue.
  */
 import type { Command } from './commands.ts';
-import type { RoomView } from './model.ts';
+import type { DrillView, RoomView } from './model.ts';
 
 /** Why a command is not possible now. */
 export type CommandObstacle =
@@ -11,6 +11,8 @@ export type CommandObstacle =
   | 'tour'
   /** The ledger is closed for an audit, or has not opened yet. */
   | 'closed'
+  /** The command is not the next step of the drill in which a site is lost. */
+  | 'drill'
   /** A conflicting command is running. */
   | 'busy';
 
@@ -26,6 +28,9 @@ const GROUP_BY_COMMAND: Readonly<Record<Command['do'], CommandGroup>> = {
   heal: 'fault',
   'heal-all': 'fault',
   'kill-ledger': 'fault',
+  'lose-site': 'fault',
+  'take-over': 'fault',
+  'return-site': 'fault',
   audit: 'fault',
   tour: 'fault',
   spend: 'spend',
@@ -58,7 +63,9 @@ export function findCommandObstacle(view: RoomView, command: Command): CommandOb
   const isBlocked = listRunningCommands(view).some((running) =>
     BLOCKING_GROUPS[group].includes(GROUP_BY_COMMAND[running.do]),
   );
-  return isBlocked ? 'busy' : null;
+  if (isBlocked) return 'busy';
+
+  return needsLedger && !fitsDrill(view.drill, command) ? 'drill' : null;
 }
 
 export function isCommandRunning(view: RoomView, command: Command): boolean {
@@ -68,6 +75,16 @@ export function isCommandRunning(view: RoomView, command: Command): boolean {
 /** Returns the running command that changes the nodes, the network or the ledger. There is at most one. */
 export function findRunningFaultCommand(view: RoomView): Command | undefined {
   return view.runningCommands.find((command) => GROUP_BY_COMMAND[command.do] === 'fault');
+}
+
+/**
+ * Once a site is lost, only the drill's next step and the audit are possible. The other commands assume two sites with
+ * their own nodes, which the new ledger after the audit has again.
+ */
+function fitsDrill(drill: DrillView | null, command: Command): boolean {
+  if (command.do === 'take-over') return drill?.stage === 'lost';
+  if (command.do === 'return-site') return drill?.stage === 'taken-over' && drill.how === 'isolated';
+  return drill === null || command.do === 'audit';
 }
 
 /** The server responds to `spend` at once, but the command counts as running until its payments have ended. */

@@ -36,6 +36,15 @@ export const Command = z.discriminatedUnion('do', [
    * `far`, he pays at the other site. With `twice`, he pays at both sites at once.
    */
   z.strictObject({ do: z.literal('spend'), kind: z.enum(['far', 'twice']) }),
+  /**
+   * Begins the drill in which the ledger's first site is lost. The site is cut off from all other nodes. With
+   * `destroyed`, its processes and nodes are then killed. With `isolated`, they keep running.
+   */
+  z.strictObject({ do: z.literal('lose-site'), how: z.enum(['destroyed', 'isolated']) }),
+  /** Runs the operator's command that takes over the lost site, and lists the settled payments that were lost. */
+  z.strictObject({ do: z.literal('take-over') }),
+  /** Reconnects an isolated site after its takeover, and waits until its old processes have stopped. */
+  z.strictObject({ do: z.literal('return-site') }),
   /** Heals all faults, checks the ledger's history, and produces a signed archive of the results. */
   z.strictObject({ do: z.literal('audit') }),
   /** Starts the guided tour. */

@@ -11,6 +11,7 @@
  * - A lung is one of a node's two transports, P2P or HTTP.
  * - The ledger is a payment system that runs on the cluster at two sites.
  * - A session is the lifetime of one ledger. It ends with an audit, in which checkers evaluate its history.
+ * - In the drill, the ledger loses a site, and the operator takes that site over on the remaining nodes.
  * - The tour is a guided series of steps, each of which tests one hypothesis.
  *
  * Unless a field states otherwise, times are milliseconds since the epoch, and amounts of money are in cents.
@@ -39,6 +40,8 @@ export interface RoomView {
   readonly books: LedgerView | null;
   /** The latest payments of Zeca, the payer whom visitors control. It is null until he has tried to pay. */
   readonly zeca: SpendingView | null;
+  /** The drill of the current session, or null if no site has been lost. */
+  readonly drill: DrillView | null;
   /** The latest conflict that a visitor has created, or null if there has been none. */
   readonly conflict: ConflictView | null;
 }
@@ -115,6 +118,8 @@ export type LogEntry =
     }
   /** A site has stopped or resumed settling payments. */
   | { readonly type: 'paying'; readonly site: string; readonly isPaying: boolean }
+  /** The operator has taken over a lost site. */
+  | { readonly type: 'takeover'; readonly result: TakeoverResult }
   /** A session has ended, and its audit has reached this verdict. */
   | { readonly type: 'audited'; readonly verdict: string }
   /** After a fault was healed, these nodes received this number of records that they had missed. */
@@ -158,6 +163,8 @@ export const TOUR_STEPS = [
   'price',
   'twice',
   'heal',
+  'destroy',
+  'takeOver',
   'audit',
 ] as const;
 export type TourStepName = (typeof TOUR_STEPS)[number];
@@ -182,6 +189,8 @@ export type StepDetail =
   | { readonly type: 'audited'; readonly transfers: number }
   /** `ms` is the longest pause between two settled payments at any site during the step. */
   | { readonly type: 'pause'; readonly ms: number }
+  /** The operator has taken over the lost site. */
+  | { readonly type: 'takeover'; readonly result: TakeoverResult }
   /** A site has stopped settling payments. */
   | { readonly type: 'stalled' }
   /** A checker has found a violation. */
@@ -285,6 +294,26 @@ export function splitNodesBySite(room: RoomView): [string[], string[]] {
   return [[...firstSiteNodes], otherNodes];
 }
 
+export interface DrillView {
+  readonly site: string;
+  /** An `isolated` site keeps running behind a cut, although the operator takes it for lost. */
+  readonly how: 'destroyed' | 'isolated';
+  /** In the stage `returned`, the cut has healed, and the old processes of an isolated site have stopped. */
+  readonly stage: 'lost' | 'taken-over' | 'returned';
+  /** This is null until the new site has settled a payment, and the lost payments have been listed. */
+  readonly result: TakeoverResult | null;
+}
+
+export interface TakeoverResult {
+  /** The time from the operator's command to the first payment that the new site has settled. */
+  readonly recoveryMs: number;
+  /** The time from the loss to that payment, which includes the time that the operator took to decide. */
+  readonly outageMs: number;
+  /** The number of settled payments that the new site lacks, although their payers have receipts. */
+  readonly lostCount: number;
+  readonly lostAmount: number;
+}
+
 /** The progress of a `spend` command, in which the payer Zeca tries to spend his whole balance. */
 export interface SpendingView {
   /** `far` pays at the site that does not hold his money, and `twice` pays at both sites at once. */
@@ -371,6 +400,7 @@ type RoomChange =
   | { readonly type: 'tour'; readonly tour: TourView }
   | { readonly type: 'books'; readonly books: LedgerView }
   | { readonly type: 'zeca'; readonly zeca: SpendingView }
+  | { readonly type: 'drill'; readonly drill: DrillView | null }
   | { readonly type: 'conflict'; readonly conflict: ConflictView }
   /** Adds a line to the event log. */
   | { readonly type: 'fact'; readonly fact: LogEntry };

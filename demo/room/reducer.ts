@@ -46,6 +46,8 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
     books: null,
     // The latest payments of Zeca, a fictional customer whom the page's visitors control.
     zeca: null,
+    // The drill in which the ledger loses a site.
+    drill: null,
     // The latest write conflict that a visitor has created.
     conflict: null,
   };
@@ -69,6 +71,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return { ...room, tour: event.tour };
     case 'books':
       return updateLedger(room, event.books, event.at);
+    case 'drill':
+      return { ...room, drill: event.drill };
     case 'zeca':
       return { ...room, zeca: event.zeca };
     case 'conflict':

@@ -5,13 +5,15 @@
  * called its lungs.
  */
 import { findRunningFaultCommand } from './command-conflicts.ts';
-import type { LedgerView, CutLung, FaultRequest, RoomView } from './model.ts';
+import type { DrillView, LedgerView, CutLung, FaultRequest, RoomView } from './model.ts';
 import { listActiveFaults } from './reducer.ts';
 
 /** The possible situations, from the most serious to the least serious. */
 export type Situation =
   /** The ledger is closed for an audit. */
   | { readonly type: 'closed' }
+  /** A site has been lost in the drill, and may have been taken over since. */
+  | { readonly type: 'drill'; readonly drill: DrillView }
   /** A site has not settled a payment for `pauseMs`. */
   | { readonly type: 'down'; readonly site: string; readonly pauseMs: number }
   /** The two sites cannot reach each other. */
@@ -34,10 +36,15 @@ export function determineSituation(view: RoomView, ledger: LedgerView): Situatio
   const { sites } = ledger;
   if (ledger.isClosed) return { type: 'closed' };
 
+  // A destroyed site is stalled too, but the drill explains why.
+  const { drill } = view;
+  if (drill?.stage === 'lost') return { type: 'drill', drill };
+
   const stalledSite = sites.find((site) => !site.isPaying);
   if (stalledSite !== undefined)
     return { type: 'down', site: stalledSite.name, pauseMs: stalledSite.pauseMs };
 
+  if (drill !== null) return { type: 'drill', drill };
   if (areSitesDisconnected(view, ledger)) return { type: 'split' };
 
   const runningCommand = findRunningFaultCommand(view);

@@ -51,7 +51,7 @@ export class LedgerMonitor {
   readonly #paymentMeter = new PaymentMeter();
   readonly #checkers: CheckerSet;
   /** The witnesses of a site are the nodes that confirm its payments. */
-  readonly #witnessesBySite: LedgerLayout['witnesses'];
+  #witnessesBySite: LedgerLayout['witnesses'];
   /** A site has an entry once it has settled a payment. */
   readonly #statisticsBySite = new Map<string, SiteStatistics>();
   /** The payments that have no outcome and are not late yet, keyed by their id. */
@@ -105,6 +105,8 @@ export class LedgerMonitor {
   /** Reports the payments that have become late, and returns the current state of the ledger for the page. */
   refreshView(payers: Payers): LedgerView {
     const now = this.#runContext.history.now();
+    // A takeover moves a site to other witnesses.
+    this.#witnessesBySite = payers.ledger.layout.witnesses;
     this.#reportLatePayments(now);
 
     const sites = payers.gateways.map((gateway) => this.#createSiteView(gateway, payers, now));

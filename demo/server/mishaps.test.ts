@@ -1,6 +1,7 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import type { LedgerView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
+import { TOUR_STEPS } from '../room/model.ts';
 import { createEmptyRoomView, listActiveFaults } from '../room/reducer.ts';
 import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
@@ -32,7 +33,7 @@ describe('the room', () => {
     expect(first.status).toBe('fulfilled');
     expect(second).toMatchObject({ reason: expect.any(RoomRefusal) });
     await waitUntil(() => room.view.tour?.running === false, { everyMs: 5, budgetMs: 10_000 });
-    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(10).fill('skipped'));
+    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(TOUR_STEPS.map(() => 'skipped'));
     ended.abort();
     await running;
   });
@@ -143,6 +144,12 @@ describe('the tour', () => {
     const { events, stop, play } = tourOn(standIns(), { cutP2p: () => stop.abort() });
     await play();
     expect(events.filter(({ type }) => type === 'begun')).toEqual([]);
+  });
+
+  it('leaves no site destroyed when it is stopped before the takeover', async () => {
+    const { drillCalls, stop, play } = tourOn(standIns(), { takeOver: () => stop.abort() });
+    await play();
+    expect(drillCalls).toEqual(['loseSite', 'completeTakeover']);
   });
 
   it('shows that it has ended when a fault cannot be lifted', async () => {
@@ -265,6 +272,7 @@ function tourOn(
     for (const { name, state } of event.tour.steps) if (state === 'announced') whenAnnounced[name]?.();
   };
   const check = { verdict: 'unknown' };
+  const drillCalls: string[] = [];
   const modules = {
     ledgerMonitor: {
       runCheckers: () => [check],
@@ -275,6 +283,11 @@ function tourOn(
       },
     },
     payer: { spend: () => undefined },
+    drill: {
+      loseSite: async () => drillCalls.push('loseSite'),
+      takeOver: async () => drillCalls.push('takeOver'),
+      completeTakeover: async () => drillCalls.push('completeTakeover'),
+    },
     getActiveProcessName: () => 'north-1',
     runAudit: async () => ({ results: { verdict: 'pass', checks: [] } }),
     faults,
@@ -287,5 +300,5 @@ function tourOn(
     stop.signal,
   );
   const step = (name: TourStepName) => view.tour?.steps.find((one) => one.name === name);
-  return { events, stop, step, check, play: () => tour.run() };
+  return { events, stop, step, check, drillCalls, play: () => tour.run() };
 }

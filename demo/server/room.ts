@@ -18,7 +18,11 @@ import { type RunContext } from 'aethel-chaos/plugin';
 import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
-import { type CommandObstacle, findCommandObstacle } from '../room/command-conflicts.ts';
+import {
+  type CommandObstacle,
+  findCommandObstacle,
+  findRunningFaultCommand,
+} from '../room/command-conflicts.ts';
 import type { Command } from '../room/commands.ts';
 import type { ConflictView, LogEntry, RoomEvent, RoomView } from '../room/model.ts';
 import { createEmptyRoomView, reduceRoom } from '../room/reducer.ts';
@@ -29,6 +33,7 @@ import { LedgerMonitor } from './ledger-monitor.ts';
 import { NodeClients } from './node-clients.ts';
 import { sleep, waitUntil } from './wait-helpers.ts';
 import { watchCluster } from './cluster-watcher.ts';
+import { DrillController } from './drill-controller.ts';
 import { FaultController } from './fault-controller.ts';
 import { RoomRefusal } from './server.ts';
 import type { RoomHandlers } from './server.ts';
@@ -68,6 +73,10 @@ const OBSTACLE_MESSAGES: Readonly<Record<CommandObstacle, readonly [string, stri
     'The books are closed for the audit. Wait a moment.',
     'Os livros estão fechados para a auditoria. Aguarde.',
   ],
+  drill: [
+    'This is not possible at this stage of the drill. Evidence ends the drill, and starts a new ledger.',
+    'Isto não é possível nesta etapa do simulado. O botão Evidências encerra o simulado e inicia um novo livro-razão.',
+  ],
   busy: [
     'Another action is still running. Wait until it ends, and try again.',
     'Outra ação ainda está em andamento. Aguarde o fim e tente de novo.',
@@ -84,6 +93,12 @@ export interface RoomOptions {
   readonly pace?: TourPace;
   /** The maximum number of sessions to open, one after another. By default, there is no limit. */
   readonly maxSessions?: number;
+}
+
+interface SessionLedger {
+  readonly monitor: LedgerMonitor;
+  readonly payer: DemoPayer;
+  readonly drill: DrillController;
 }
 
 interface RunningTour {
@@ -107,7 +122,7 @@ export class Room implements RoomHandlers {
   readonly #firstSessionOpened = Promise.withResolvers<void>();
   #view: RoomView;
   /** The objects that belong to the latest session's ledger, or null until the first session has opened. */
-  #ledger: { readonly monitor: LedgerMonitor; readonly payer: DemoPayer } | null = null;
+  #ledger: SessionLedger | null = null;
   /** Whether a fault has been injected, or the demo's payer has been used, since the last audit. */
   #hasActivitySinceAudit = false;
   #runningTour: RunningTour | null = null;
@@ -258,8 +273,14 @@ export class Room implements RoomHandlers {
         await this.#faults.inject({ kind: command.do, process: command.process });
         return;
       case 'spend':
-        this.#requireSession();
-        return this.#ledger?.payer.spend(command.kind);
+        return this.#requireLedger().payer.spend(command.kind);
+      case 'lose-site':
+        return this.#requireLedger().drill.loseSite(command.how);
+      case 'take-over':
+        await this.#requireLedger().drill.takeOver();
+        return;
+      case 'return-site':
+        return this.#requireLedger().drill.returnSite();
       case 'audit':
         // If nothing has happened since the last audit, its evidence pack already covers what the visitors have seen.
         if (this.#hasActivitySinceAudit || this.evidencePackPath === null) await this.#runAudit();
@@ -291,7 +312,15 @@ export class Room implements RoomHandlers {
     };
     const onOpened = (session: Session): void => {
       const isSessionOpen = (): boolean => this.#sessions.current === session;
-      this.#ledger = { monitor, payer: new DemoPayer(session, isSessionOpen, this.applyEvent) };
+      const drill = new DrillController({
+        payers: session.payers,
+        ledgerMonitor: monitor,
+        faults: this.#faults,
+        getView: () => this.#view,
+        applyEvent: this.applyEvent,
+      });
+      this.#ledger = { monitor, payer: new DemoPayer(session, isSessionOpen, this.applyEvent), drill };
+      this.applyEvent({ type: 'drill', at: Date.now(), drill: null });
       this.#publishLedger();
       this.#firstSessionOpened.resolve();
     };
@@ -304,8 +333,16 @@ export class Room implements RoomHandlers {
     throw new RoomRefusal(...OBSTACLE_MESSAGES.closed);
   }
 
+  #requireLedger(): SessionLedger {
+    this.#requireSession();
+    return this.#ledger ?? assert.fail('an open session has its books');
+  }
+
   /** Heals all faults, closes the session, and logs the verdict of its audit. */
   async #runAudit(): Promise<SessionResult> {
+    // If the takeover fails, the audit still runs. It reports the failure, and a new ledger starts.
+    await this.#ledger?.drill.completeTakeover().catch((error: unknown) => this.#logError(error));
+
     // `healAll` runs the callback before any new fault can be injected, so the session closes without faults. The
     // promise carries the result of `close` out of the callback.
     const sessionResult = Promise.withResolvers<SessionResult>();
@@ -499,11 +536,12 @@ export class Room implements RoomHandlers {
   /** Heals all faults and starts the tour. Resolves once the faults are healed, while the tour goes on. */
   async #startTour(): Promise<void> {
     const { payers } = this.#requireSession();
-    const ledger = this.#ledger ?? assert.fail('an open session has its books');
+    const ledger = this.#requireLedger();
 
     const dependencies: TourDependencies = {
       ledgerMonitor: ledger.monitor,
       payer: ledger.payer,
+      drill: ledger.drill,
       faults: this.#faults,
       // Each site of the ledger has a gateway, which sends payments to one process. This returns the first site's
       // process.
@@ -531,19 +569,15 @@ export class Room implements RoomHandlers {
    * Publishes the time and the state of the ledger at a fixed interval, and closes the session when it gets too old.
    */
   async #runClock(signal: AbortSignal): Promise<void> {
-    let isClosingOldSession = false;
-
     while (!signal.aborted) {
       this.applyEvent({ type: 'clock', at: Date.now() });
       this.#publishLedger();
 
-      if (this.#isSessionTooOld() && !isClosingOldSession) {
-        isClosingOldSession = true;
-        void this.#showAsRunning({ do: 'audit' }, () => this.#runAudit())
-          .catch((error: unknown) => this.#logError(error))
-          .finally(() => {
-            isClosingOldSession = false;
-          });
+      const isIdle = findRunningFaultCommand(this.#view) === undefined;
+      if (this.#isSessionTooOld() && isIdle) {
+        void this.#showAsRunning({ do: 'audit' }, () => this.#runAudit()).catch((error: unknown) =>
+          this.#logError(error),
+        );
       }
 
       await sleep(TICK_INTERVAL_MS, signal);

@@ -21,6 +21,7 @@ import type {
   SpendingView,
 } from '../room/model.ts';
 import type { LedgerMonitor } from './ledger-monitor.ts';
+import type { DrillController } from './drill-controller.ts';
 import type { FaultController } from './fault-controller.ts';
 import { sleep, waitUntil } from './wait-helpers.ts';
 import type { SessionResult } from './session-runner.ts';
@@ -29,6 +30,7 @@ import type { DemoPayer } from './demo-payer.ts';
 export interface TourDependencies {
   readonly ledgerMonitor: Pick<LedgerMonitor, 'getSettledCount' | 'startPauseMeasurement' | 'runCheckers'>;
   readonly payer: Pick<DemoPayer, 'isBusy' | 'spend'>;
+  readonly drill: Pick<DrillController, 'loseSite' | 'takeOver' | 'completeTakeover'>;
   readonly faults: FaultController;
   /** Returns the name of the ledger process that currently handles the first site's payments. */
   readonly getActiveProcessName: () => string;
@@ -83,9 +85,12 @@ export class Tour {
     this.#signal = signal;
   }
 
-  /** Runs all steps. If the tour is stopped, the remaining steps are skipped. In both cases, all faults are healed. */
+  /**
+   * Runs all steps. If the tour is stopped, the remaining steps are skipped. In both cases, a lost site is taken over,
+   * and all faults are healed.
+   */
   async run(): Promise<void> {
-    const { applyEvent, ledgerMonitor, faults } = this.#dependencies;
+    const { applyEvent, ledgerMonitor, faults, drill } = this.#dependencies;
     const signal = this.#signal;
     this.#publishProgress({ isRunning: true });
 
@@ -118,7 +123,13 @@ export class Tour {
       await sleep(this.#pace.readingTimeMs, signal);
     }
 
-    await faults.healAll().finally(() => this.#publishProgress({ isRunning: false }));
+    try {
+      // After the audit, the ledger is closed, and has no lost site.
+      if (signal.aborted) await drill.completeTakeover();
+      await faults.healAll();
+    } finally {
+      this.#publishProgress({ isRunning: false });
+    }
   }
 
   async #runStep(stepName: TourStepName): Promise<StepOutcome> {
@@ -158,6 +169,10 @@ export class Tour {
       case 'heal':
         await faults.healAll();
         return this.#checkSteadyState();
+      case 'destroy':
+        return this.#checkSiteLoss();
+      case 'takeOver':
+        return this.#checkTakeover();
       case 'audit':
         return this.#checkAudit();
     }
@@ -246,6 +261,26 @@ export class Tour {
     return areAsExpected ? { state: 'pass', detail: null } : FAILED;
   }
 
+  /** Destroys the first site, and checks that it stops paying while the other site goes on. */
+  async #checkSiteLoss(): Promise<StepOutcome> {
+    const { drill, getView } = this.#dependencies;
+    await drill.loseSite('destroyed');
+
+    const isFirstSiteDown = await this.#waitFor(() => getView().books?.sites[0]?.isPaying === false);
+    if (!isFirstSiteDown) return FAILED;
+
+    const otherSites = getView().books?.sites.slice(1);
+    const haveOthersPaid = await this.#waitForMorePayments(1, otherSites);
+    return haveOthersPaid ? { state: 'pass', detail: null } : FAILED_BY_STALL;
+  }
+
+  /** Takes over the destroyed site, and checks that both sites then settle payments. */
+  async #checkTakeover(): Promise<StepOutcome> {
+    const result = await this.#dependencies.drill.takeOver();
+    const haveBothPaid = await this.#waitForMorePayments(1);
+    return haveBothPaid ? { state: 'pass', detail: { type: 'takeover', result } } : FAILED_BY_STALL;
+  }
+
   async #checkAudit(): Promise<StepOutcome> {
     const { results } = await this.#dependencies.runAudit();
     if (results.verdict === 'fail') return FAILED_BY_VIOLATION;
@@ -258,11 +293,16 @@ export class Tour {
     return { state: 'pass', detail: { type: 'audited', transfers: settledCount } };
   }
 
-  /** Waits until every site has settled this many further payments. Returns false after a timeout. */
-  #waitForMorePayments(paymentCount: number): Promise<boolean> {
-    const { ledgerMonitor, getView } = this.#dependencies;
-    // `books` is the view of the ledger.
-    const sites = getView().books?.sites ?? [];
+  /**
+   * Waits until each site has settled this many further payments. Returns false after a timeout.
+   *
+   * @param sites The default is all sites of the ledger.
+   */
+  #waitForMorePayments(
+    paymentCount: number,
+    sites = this.#dependencies.getView().books?.sites ?? [],
+  ): Promise<boolean> {
+    const { ledgerMonitor } = this.#dependencies;
     const goals = sites.map(({ name }) => ({
       siteName: name,
       targetCount: ledgerMonitor.getSettledCount(name) + paymentCount,

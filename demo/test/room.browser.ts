@@ -13,6 +13,7 @@ import { isDeepStrictEqual } from 'node:util';
 import axeCore from 'axe-core';
 import type { Browser, Locator, Page, Request } from 'playwright-core';
 import { poll } from '../../chaos/core/util/poll.ts';
+import { TOUR_STEPS } from '../room/model.ts';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
 import type { DemoProcess } from './demo-process.ts';
@@ -21,7 +22,7 @@ import type { DemoProcess } from './demo-process.ts';
 const BUDGET = { timeout: 90_000 };
 /** The initial balances of the ledger's accounts add up to this amount. */
 const ISSUED_CENTS = 4_000_003_000;
-const TABS = ['payments', 'lattice', 'table', 'limits'];
+const TABS = ['payments', 'drill', 'lattice', 'table', 'limits'];
 const LAB = `${import.meta.dirname}/../../gate/main.ts`;
 
 describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
@@ -62,17 +63,20 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await screenshot(page, 'story');
   });
 
-  // `DEMO=compose` and `TOUR=1` play it. It takes three minutes, and `npm run demo -- --once` has the same steps.
+  // `DEMO=compose` and `TOUR=1` play it. It takes four minutes, and `npm run demo -- --once` has the same steps.
   step(
     'plays the tour, and stops a second one',
     async () => {
       await page.getByRole('button', { name: 'Start the tour' }).click();
-      for (let at = 0; at < 10; at += 1) {
+      const startedAt = performance.now();
+      await page.getByRole('button', { name: 'Cut between sites', disabled: true }).waitFor(BUDGET);
+      for (const at of TOUR_STEPS.keys()) {
         await page.locator('.tour-step:is(.is-pass, .is-fail, .is-inconclusive)').nth(at).waitFor(BUDGET);
         console.log((await page.locator('.tour-text h2').innerText()).replace('\n', ' '));
         await screenshot(page, `tour-${at + 1}`);
       }
-      await page.getByText('10 of 10 hypotheses confirmed').waitFor(BUDGET);
+      await page.getByText('12 of 12 hypotheses confirmed').waitFor(BUDGET);
+      console.log(`the tour took ${seconds(performance.now() - startedAt)} s`);
       assert.match(await evidence(page), /control-room.*pass/i);
       await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
       for (const name of ['Start the tour', 'Stop the tour'])
@@ -332,14 +336,38 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     assert.match(text, /read every payment.*One token.*no account statements.*no receipt.*offline wallets/s);
   });
 
+  step('takes over an isolated site, lists its lost payments, and stops it when it returns', async () => {
+    await page.getByRole('button', { name: 'Disaster drill' }).click();
+    await page.getByRole('button', { name: 'Only isolate it' }).click();
+    await page.getByText('The north seems lost').waitFor(BUDGET);
+    await takeOver(page);
+    await page.getByRole('button', { name: 'Reconnect the old site' }).click();
+    await page.getByText('has stopped itself').waitFor(BUDGET);
+    await screenshot(page, 'drill-returned');
+  });
+
   step('hands out a pack of the session that `verify` accepts, and goes on paying', async () => {
     const verified = await evidence(page);
     assert.match(verified, /control-room/);
     assert.doesNotMatch(verified, /REFUSED|\bFAIL\b/);
-    await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
-    // Without a graphics card, a page that nobody looks at takes half a core from the others.
-    await page.close();
+    await page.getByText('Two sites settle payments').waitFor(BUDGET);
   });
+
+  step(
+    'turns red when a site is destroyed, and shows the recovery time and the losses of its takeover',
+    async () => {
+      await page.getByRole('button', { name: 'Destroy the north' }).dblclick();
+      await page.getByText('The north is destroyed').waitFor(BUDGET);
+      await page.locator('.header.is-down').waitFor(BUDGET);
+      await page.getByRole('button', { name: 'Take over' }).click({ trial: true });
+      assert.ok(await page.getByRole('button', { name: 'Heal all' }).isDisabled());
+      await screenshot(page, 'drill-destroyed');
+      await takeOver(page);
+      await screenshot(page, 'drill-taken-over');
+      // Without a graphics card, a page that nobody looks at takes half a core from the others.
+      await page.close();
+    },
+  );
 
   for (const theme of ['dark', 'light']) {
     for (const language of ['en', 'pt']) {
@@ -350,7 +378,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
           await other.locator(`[data-tab="${view}"]`).click();
           await screenshot(other, `${view}-${theme}-${language}`);
           // The words of one language and the colours of the other theme were looked at with the other two pages.
-          if (view === 'payments' || (theme === 'dark') === (language === 'en'))
+          if (view === 'drill' || (theme === 'dark') === (language === 'en'))
             assert.deepEqual(await axe(other), []);
         }
         await other.close();
@@ -450,6 +478,17 @@ async function spend(page: Page, button: string): Promise<readonly string[]> {
   return page
     .locator('.attempt')
     .evaluateAll((all) => all.map((one) => one.getAttribute('data-outcome') ?? ''));
+}
+
+/** Takes over the lost north, and checks that both sites pay again and that the drill's figures appear. */
+async function takeOver(page: Page): Promise<void> {
+  await page.getByRole('button', { name: 'Take over' }).dblclick();
+  await page.locator('[data-process="north-4"][data-state="serving"]').waitFor(BUDGET);
+  await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
+  assert.ok((await readMeasure(page, 'recovery')) > 0);
+  assert.ok((await readMeasure(page, 'lost')) > 0);
+  assert.equal(await page.locator('.checks [data-verdict="fail"]').count(), 0);
+  console.log((await page.locator('.drill-figures').innerText()).replaceAll('\n', ' · '));
 }
 
 async function readMeasure(page: Page, name: string): Promise<number> {

@@ -55,6 +55,14 @@ async function takePictures(en: Page, pt: Page): Promise<void> {
   await moreWrites(en, 40);
   await picture(en, 'payments-en');
   await picture(pt, 'payments-pt');
+
+  for (const page of [en, pt]) await page.locator('[data-tab="drill"]').click();
+  await press('Destroy the north');
+  await press('Take over');
+  await en.locator('.drill-figures').waitFor(BUDGET);
+  await moreWrites(en, 80);
+  await picture(en, 'drill-en');
+  await picture(pt, 'drill-pt');
 }
 
 async function picture(page: Page, name: string): Promise<void> {
