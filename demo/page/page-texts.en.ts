@@ -228,7 +228,8 @@ export const ENGLISH: PageTexts = {
     takeOverButton: 'Take over',
     returnButton: 'Reconnect the old site',
     explanation:
-      'The north loses its links, and pays on for a moment. Then it is destroyed, or it only seems to be. No program can tell the difference, so you decide as the operator, and take it over with one command.',
+      'The north loses its links, and pays on for a moment. Then it is destroyed, or it only seems to be. No ' +
+      'program can tell the difference, so you decide as the operator, and take it over with one command.',
     successorNote: 'taken over: now on the south’s nodes',
     recoveryLabel: 'Recovery time after the command',
     describeOutage: (duration) => `${duration} after the loss`,

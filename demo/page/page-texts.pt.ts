@@ -59,7 +59,7 @@ export const PORTUGUESE: PageTexts = {
     {
       title: 'Não há extrato,',
       explanation:
-        'e o recebedor não é avisado. O livro-razão informa os saldos e o resultado de um pagamento pelo identificador.',
+        'e o recebedor não é avisado. O livro-razão informa os saldos e o resultado de cada pagamento.',
     },
     {
       title: 'Um pagamento arquivado não tem comprovante.',
@@ -149,7 +149,7 @@ export const PORTUGUESE: PageTexts = {
     availability: {
       label: 'Disponibilidade',
       definition:
-        'A parcela do tempo em que os sites liquidaram pagamentos. Uma pausa acima de 2 s conta como indisponibilidade.',
+        'A parcela do tempo em que os sites liquidaram pagamentos. Toda pausa acima de 2 s é descontada.',
     },
     describeTarget: (percentage) => `meta de ${percentage},\nao longo de meses`,
     latency: {
@@ -165,7 +165,8 @@ export const PORTUGUESE: PageTexts = {
     refused: {
       label: 'Recusas por falha',
       definition:
-        'A parcela dos pagamentos expirados ou com o dinheiro inacessível. Há também pagadores que gastam sem saldo de propósito.',
+        'A parcela dos pagamentos expirados ou com o dinheiro inacessível. ' +
+        'Há também pagadores que gastam sem saldo de propósito.',
     },
     describePayerRefusals: (percentage) => `mais ${percentage} por\nerro do pagador`,
     inDoubt: {
@@ -199,7 +200,8 @@ export const PORTUGUESE: PageTexts = {
     healCutButton: 'Religar os sites',
     spendButtons: { far: 'Pagar no Sul', twice: 'Tentar gastar duas vezes' },
     invitation:
-      'O dinheiro do Zeca está no Norte. Pague no Sul, ou nos dois sites ao mesmo tempo. Tente também com os sites separados.',
+      'O dinheiro do Zeca está no Norte. Pague no Sul, ou nos dois sites ao mesmo tempo. ' +
+      'Tente também com os sites separados.',
     describeAttempt: {
       far: (amount) => `Zeca tem ${amount} no Norte e paga no Sul:`,
       twice: (amount) => `Zeca tem ${amount} e tenta gastar esse valor nos dois sites ao mesmo tempo:`,
@@ -230,7 +232,8 @@ export const PORTUGUESE: PageTexts = {
     takeOverButton: 'Ativar contingência',
     returnButton: 'Religar o site antigo',
     explanation:
-      'O Norte perde a comunicação e ainda liquida por um instante. Depois é destruído, ou apenas parece ter sido. Nenhum programa distingue os dois casos: você decide, como operador, e ativa a contingência com um comando.',
+      'O Norte perde a comunicação e ainda liquida por um instante. Depois é destruído, ou apenas parece ter sido. ' +
+      'Nenhum programa distingue os dois casos: você decide, como operador, e ativa a contingência.',
     successorNote: 'em contingência: agora nos nós do Sul',
     recoveryLabel: 'Recuperação após o comando',
     describeOutage: (duration) => `${duration} após a perda do site`,
@@ -439,7 +442,8 @@ function describeDrill({ how, stage }: DrillView): string {
 }
 
 function describeTakeover({ recoveryMs, lostCount }: TakeoverResult, formatter: NumberFormatter): string {
-  return `recuperação em ${formatter.formatDuration(recoveryMs)} · pagamentos perdidos: ${formatter.formatCount(lostCount)}`;
+  const recoveryTime = formatter.formatDuration(recoveryMs);
+  return `recuperação em ${recoveryTime} · pagamentos perdidos: ${formatter.formatCount(lostCount)}`;
 }
 
 function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {

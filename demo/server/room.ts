@@ -75,7 +75,7 @@ const OBSTACLE_MESSAGES: Readonly<Record<CommandObstacle, readonly [string, stri
   ],
   drill: [
     'This is not possible at this stage of the drill. Evidence ends the drill, and starts a new ledger.',
-    'Isto não é possível nesta etapa do simulado. O botão Evidências encerra o simulado e inicia um novo livro-razão.',
+    'Isto não é possível nesta etapa do simulado. O botão Evidências o encerra e inicia um novo livro-razão.',
   ],
   busy: [
     'Another action is still running. Wait until it ends, and try again.',
