@@ -77,11 +77,13 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       }
       await page.getByText('12 of 12 hypotheses confirmed').waitFor(BUDGET);
       console.log(`the tour took ${seconds(performance.now() - startedAt)} s`);
+      await screenshot(page, 'tour-end');
       assert.match(await evidence(page), /control-room.*pass/i);
       await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
       for (const name of ['Start the tour', 'Stop the tour'])
         await page.getByRole('button', { name }).click();
       await page.getByRole('button', { name: 'Start the tour' }).waitFor(BUDGET);
+      await page.getByRole('button', { name: 'Payments' }).click();
     },
     !process.env['DEMO'] && !process.env['TOUR'],
   );
@@ -318,18 +320,6 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await moreWrites(page, 10);
   });
 
-  step(
-    'has shown one total all the time, which is the sum of the sites and the money in transit',
-    async () => {
-      const amounts = (await page.evaluate('[...window.shownMoney]')) as readonly string[];
-      assert.ok(amounts.length > 1, 'money has moved between the sites');
-      for (const line of amounts) {
-        const [north = 0, south = 0, inTransit = 0, total] = line.split(' ').map(Number);
-        assert.deepEqual([north + south + inTransit, total], [ISSUED_CENTS, ISSUED_CENTS]);
-      }
-    },
-  );
-
   step('states its limits', async () => {
     await page.getByRole('button', { name: 'Limits' }).click();
     const text = await page.locator('.limits').innerText();
@@ -364,6 +354,18 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       await screenshot(page, 'drill-destroyed');
       await takeOver(page);
       await screenshot(page, 'drill-taken-over');
+    },
+  );
+
+  step(
+    'has shown one total all the time, which is the sum of the sites and the money in transit',
+    async () => {
+      const amounts = (await page.evaluate('[...window.shownMoney]')) as readonly string[];
+      assert.ok(amounts.length > 1, 'money has moved between the sites');
+      for (const line of amounts) {
+        const [north = 0, south = 0, inTransit = 0, total] = line.split(' ').map(Number);
+        assert.deepEqual([north + south + inTransit, total], [ISSUED_CENTS, ISSUED_CENTS]);
+      }
       // Without a graphics card, a page that nobody looks at takes half a core from the others.
       await page.close();
     },
