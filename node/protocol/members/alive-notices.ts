@@ -3,7 +3,7 @@
  * pair. Without these notices, each would stop counting the other after the absence time, although data flows between
  * them through other members. Their majorities would then be too small to overlap.
  *
- * A member that lacks contact with any other member rewrites this reserved key at a long interval:
+ * A member that lacks contact with at least one member rewrites this reserved key at a long interval:
  *
  *     key      \0aethel/<member>/alive
  *     value    {"version":1}
@@ -11,9 +11,9 @@
  * Each new record of that key ends the member's silence at every node that receives the record. A large cluster needs
  * no notices, because it presumes members to be up until they are reported as down (suspicions.ts).
  */
-import { isNodeId, type NodeId } from '../ids.ts';
+import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
-import { getReservedPrefix } from '../state/reserved.ts';
+import { getReservedPrefix, parseReservedKeyOwner } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
 
@@ -72,8 +72,8 @@ export class AliveNotices {
    */
   indexKey(key: string): boolean {
     const { replica, members } = this.#dependencies;
-    const [, author = '', recordType, ...extraSegments] = key.split('/');
-    if (recordType !== 'alive' || extraSegments.length > 0 || !isNodeId(author)) return false;
+    const author = parseReservedKeyOwner(key, 'alive');
+    if (author === null) return false;
 
     const sequence = replica.getLiveRecords(key)[0]?.dot.sequence ?? 0;
     const previousSequence = this.#sequencesByMember.get(author);

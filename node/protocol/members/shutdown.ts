@@ -13,9 +13,9 @@
  *              {"version":1}                     The member wants to leave, but still runs.
  *              no value                          The member is running, or has stopped without a notice.
  */
-import { isNodeId, type NodeId } from '../ids.ts';
+import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { getReservedPrefix } from '../state/reserved.ts';
+import { getReservedPrefix, parseReservedKeyOwner } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 export type ShutdownState = 'stopped' | 'left';
@@ -38,9 +38,7 @@ export function createShutdownEntry(self: NodeId, notice: ShutdownNotice | null)
 
 /** Returns the member that the key of a shutdown notice belongs to, or null for any other reserved key. */
 export function parseShutdownKey(key: string): NodeId | null {
-  const [, member = '', recordType, ...extraSegments] = key.split('/');
-  if (recordType !== 'rest' || extraSegments.length > 0) return null;
-  return isNodeId(member) ? member : null;
+  return parseReservedKeyOwner(key, 'rest');
 }
 
 /**

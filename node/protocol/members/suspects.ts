@@ -11,7 +11,7 @@
  * B's current incarnation. B therefore refutes all suspicions against it by writing its own record again.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
-import { getReservedPrefix } from '../state/reserved.ts';
+import { getReservedPrefix, parseReservedKeyOwner } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 /** Maps each suspected member to the incarnation in which it is suspected. */
@@ -37,9 +37,7 @@ export function createSuspectsEntry(self: NodeId, suspects: Suspects): WriteEntr
 
 /** Returns the watcher that the key of a suspects record belongs to, or null for any other reserved key. */
 export function parseSuspectsKey(key: string): NodeId | null {
-  const [, watcher = '', recordType, ...extraSegments] = key.split('/');
-  if (recordType !== 'suspects' || extraSegments.length > 0) return null;
-  return isNodeId(watcher) ? watcher : null;
+  return parseReservedKeyOwner(key, 'suspects');
 }
 
 /**

@@ -9,9 +9,9 @@
  *     value    {"version":1,"zone":"lisbon-1"}
  *              no value, if the member has no zone
  */
-import { isNodeId, type NodeId } from '../ids.ts';
+import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { getReservedPrefix } from '../state/reserved.ts';
+import { getReservedPrefix, parseReservedKeyOwner } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 /**
@@ -41,8 +41,8 @@ export class Zones {
 
   /** Updates the index after the records of this reserved key have changed. Ignores keys other than zone keys. */
   indexKey(key: string): void {
-    const [, member = '', recordType, ...extraSegments] = key.split('/');
-    if (recordType !== 'zone' || extraSegments.length > 0 || !isNodeId(member)) return;
+    const member = parseReservedKeyOwner(key, 'zone');
+    if (member === null) return;
 
     const [newestRecord] = this.#dependencies.replica.getLiveRecords(key);
     const zone = parseZoneValue(newestRecord?.value ?? '');

@@ -8,7 +8,7 @@
  *     \0aethel/<node id>/
  */
 import { CodecError } from '../codec.ts';
-import type { NodeId } from '../ids.ts';
+import { isNodeId, type NodeId } from '../ids.ts';
 import { createPrefixRange } from './key-range.ts';
 import type { SignedRecord } from './record.ts';
 
@@ -23,6 +23,17 @@ export function isReserved(key: string): boolean {
 /** Returns the prefix of the reserved keys that only this node may write. */
 export function getReservedPrefix(owner: NodeId): string {
   return `${RESERVED_PREFIX}${owner}/`;
+}
+
+/**
+ * Parses a reserved key of the form `\0aethel/<node id>/<record type>`.
+ *
+ * @returns The node that owns the key, or null if the key has another form or another record type.
+ */
+export function parseReservedKeyOwner(reservedKey: string, recordType: string): NodeId | null {
+  const [, owner = '', typeInKey, ...extraSegments] = reservedKey.split('/');
+  if (typeInKey !== recordType || extraSegments.length > 0) return null;
+  return isNodeId(owner) ? owner : null;
 }
 
 /** Returns whether the record's author may write the record's key. */
