@@ -8,7 +8,8 @@ import { checkBalancer, startBalancer } from '../../test/support/balancer.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import {
   freePort,
-  NodeProcess,
+  type NodeProcess,
+  runCommand,
   startedNode,
   until,
   type StartedNode,
@@ -288,16 +289,4 @@ async function writeToBothZones(node: StartedNode): Promise<void> {
 
   const url = `${node.url}/api/lattice/state/${node.env['AETHEL_ZONE']}?w=zones:2&timeout_ms=30000`;
   expect(await talk(url, 'PUT', { value: 1 }, {}, BUDGET_MS)).toMatchObject({ status: 201 });
-}
-
-/** Runs a command of `aethel`, and returns its output. */
-async function runCommand(
-  env: Readonly<Record<string, string>>,
-  ...args: readonly string[]
-): Promise<string> {
-  const command = new NodeProcess();
-  nodes.push(command);
-  command.start(env, args);
-  await command.ended(BUDGET_MS);
-  return command.output;
 }

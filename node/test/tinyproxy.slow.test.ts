@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { needs } from '../../chaos/test/support/requirements.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
+import { type NodeProcess, runCommand, startedNode, until } from '../../test/support/node-process.ts';
 import { systemClock } from '../system/clock.ts';
 import { createProxyFetch, isProxyLoginError } from '../system/network/proxy-fetch.ts';
 import { startTinyproxy, TINYPROXY, type Tinyproxy } from './support/tinyproxy.ts';
@@ -108,15 +108,4 @@ async function startProxy(): Promise<Tinyproxy> {
   const proxy = await startTinyproxy();
   closables.push(proxy);
   return proxy;
-}
-
-async function runCommand(
-  env: Readonly<Record<string, string>>,
-  ...args: readonly string[]
-): Promise<string> {
-  const command = new NodeProcess();
-  nodes.push(command);
-  command.start(env, args);
-  await command.ended(BUDGET_MS);
-  return command.output;
 }

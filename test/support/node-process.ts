@@ -123,6 +123,21 @@ export class NodeProcess {
   }
 }
 
+/** Runs a command of `aethel` in a new process with this environment, and returns what the command has printed. */
+export async function runCommand(
+  env: Readonly<Record<string, string>>,
+  ...args: readonly string[]
+): Promise<string> {
+  const command = new NodeProcess();
+  try {
+    command.start(env, args);
+    await command.ended(COMMAND_BUDGET_MS);
+    return command.output;
+  } finally {
+    await command.close();
+  }
+}
+
 /** Waits until the claim gives something; it may throw until then. The error says what the nodes said last. */
 export async function until<T>(
   claim: () => Promise<T | null>,
