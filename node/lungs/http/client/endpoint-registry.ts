@@ -267,9 +267,12 @@ export class EndpointRegistry {
   }
 
   #getOrCreateLogin(proxyOrigin: string): ProxyLogin {
+    const existingLogin = this.#loginsByProxy.get(proxyOrigin);
+    if (existingLogin !== undefined) return existingLogin;
+
     const { clock, hostResolver } = this.#dependencies;
     const checkLogin = createLoginCheck(this.#proxies, hostResolver.lookup);
-    const login = this.#loginsByProxy.get(proxyOrigin) ?? new ProxyLogin(clock, checkLogin, proxyOrigin);
+    const login = new ProxyLogin(clock, checkLogin, proxyOrigin);
     this.#loginsByProxy.set(proxyOrigin, login);
     return login;
   }

@@ -19,7 +19,7 @@ import {
 import type { NodeId } from '../../../protocol/ids.ts';
 import { getErrorCode, getErrorMessage } from '../../../errors.ts';
 import type { HostResolver } from '../../../system/network/host-resolver.ts';
-import type { ProxiedRequestResult } from '../../../system/network/proxy-login.ts';
+import { HTTP_UNAUTHORIZED, type ProxiedRequestResult } from '../../../system/network/proxy-login.ts';
 import { computeBackoffMs, type HealthMultiplierSource } from '../../overload.ts';
 import {
   SENDER_INSTANCE_HEADER,
@@ -170,7 +170,6 @@ const MAX_STALE_SOCKET_FAILURE_MS = 250;
 const PROXY_ERROR_STATUSES = new Set([408, 502, 503, 504]);
 /** Only a proxy responds with this status, because members accept every size that this transport sends. */
 const HTTP_CONTENT_TOO_LARGE = 413;
-const HTTP_UNAUTHORIZED = 401;
 /** A forward proxy responds with this status if its rules do not allow the member's URL. */
 const HTTP_FORBIDDEN = 403;
 
