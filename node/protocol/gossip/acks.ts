@@ -244,9 +244,9 @@ export class AckTracker {
   /**
    * Queues direct requests for the writes that this member has not acknowledged.
    *
-   * @param dueBy Only the writes whose requests are due by this time are included. By default, all writes are.
+   * @param dueBy Only the writes whose requests are due by this time are included. Infinity includes all writes.
    */
-  queueMissingRequests(member: NodeId, dueBy = Infinity): void {
+  queueMissingRequests(member: NodeId, dueBy: number): void {
     this.#queueRequestsWhere(member, (write) => write.directRequestsDueAt <= dueBy);
   }
 
