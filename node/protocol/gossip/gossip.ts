@@ -131,12 +131,6 @@ const FIRST_BATCH_NUMBER_LIMIT = 2 ** 32;
 /** This many passive members get a request for each missing acknowledgement, because some of them may be down. */
 const REQUESTS_PER_MISSING_ACK = 2;
 
-/**
- * The number of records in the first hedge while the cluster is quiet. It covers 30 writes per second at a round trip
- * of 100 ms. In a busy cluster most hedges are wasted, so the first hedge has a single record.
- */
-const QUIET_FIRST_HEDGE_SIZE = 4;
-
 /** Sends new records to the members, and replies to writes once enough members have acknowledged them. */
 export class Gossip {
   readonly #dependencies: GossipDependencies;
@@ -173,7 +167,7 @@ export class Gossip {
         step: dependencies.step,
         isServedByGossip: (id) => this.#isServedByGossip(id),
         getRttMs: dependencies.getP2pRttMs,
-        getFirstHedgeSize: () => (this.#batcher.pauseMs > 0 ? 1 : QUIET_FIRST_HEDGE_SIZE),
+        isClusterBusy: () => this.#batcher.pauseMs > 0,
       },
       options.hedges,
     );

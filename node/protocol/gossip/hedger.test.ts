@@ -66,6 +66,16 @@ it('begins with one record, and raises the limit with each response to a hedge',
   expect(takeHedgedRecords()).toHaveLength(growthFactor ** 2 - growthFactor);
 });
 
+it('begins with four records in a quiet cluster, and raises the limit from there', () => {
+  const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5, { isClusterBusy: false });
+  publish(...Array.from({ length: 100 }, () => FIRST));
+  wait(100);
+
+  expect(takeHedgedRecords()).toHaveLength(4);
+  hedger.handleDirectResponse(MEMBER);
+  expect(takeHedgedRecords()).toHaveLength(4 * growthFactor - 4);
+});
+
 it('sends no more of a large batch once a busy member has responded to the gossip', () => {
   const { hedger, wait, publish, takeHedgedRecords } = createTrainedHedger(5);
   const batchNumber = publish(...Array.from({ length: 100 }, () => FIRST));
@@ -134,10 +144,10 @@ it('remembers a bounded number of batches for a silent member', () => {
 });
 
 /** Creates a hedger whose only member has always responded after the same time. */
-function createTrainedHedger(latencyMs: number) {
+function createTrainedHedger(latencyMs: number, { isClusterBusy = true } = {}) {
   const step = new Step();
   const hedger = new Hedger(
-    { step, isServedByGossip: () => true, getRttMs: () => 0, getFirstHedgeSize: () => 1 },
+    { step, isServedByGossip: () => true, getRttMs: () => 0, isClusterBusy: () => isClusterBusy },
     GOSSIP_DEFAULTS.hedges,
   );
   const wait = (durationMs: number): void => step.begin({ wallMs: 0, monotonicMs: step.now + durationMs });

@@ -29,8 +29,8 @@ export interface HedgerDependencies {
   readonly isServedByGossip: (id: NodeId) => boolean;
   /** Returns the round-trip time of the member's P2P link, or 0 if none has been measured. */
   readonly getRttMs: (id: NodeId) => number;
-  /** Returns how many records a member may get before it has responded to a hedge. */
-  readonly getFirstHedgeSize: () => number;
+  /** Returns whether the cluster has so many writes that gossip pauses between its batches. */
+  readonly isClusterBusy: () => boolean;
 }
 
 /** Records that must be sent to a member directly. */
@@ -141,7 +141,7 @@ export class Hedger {
       }
 
       if (this.#computeDueAt(member, state) <= step.now)
-        state.hedging = { hedgedCount: 0, maxHedgedCount: this.#dependencies.getFirstHedgeSize() };
+        state.hedging = { hedgedCount: 0, maxHedgedCount: this.#getFirstHedgeSize() };
       const { hedging, unconfirmedBatches } = state;
       if (hedging === null) continue;
 
@@ -162,6 +162,12 @@ export class Hedger {
 
   forget(member: NodeId): void {
     this.#statesByMember.delete(member);
+  }
+
+  /** Returns how many records a member may get before it has responded to a hedge. */
+  #getFirstHedgeSize(): number {
+    // In a busy cluster most hedges are wasted, so the first hedge has a single record.
+    return this.#dependencies.isClusterBusy() ? 1 : this.#options.quietFirstHedgeSize;
   }
 
   /** Returns when the member's oldest missing response is overdue, or Infinity if that would not begin the hedging. */

@@ -63,6 +63,11 @@ export interface HedgeOptions {
    */
   readonly maxUnconfirmedBatches: number;
   /**
+   * The number of records in the first hedge while the cluster is quiet. The default of 4 covers 30 writes per second
+   * at a round trip of 100 ms. Raising it wastes more copies if a member is merely slow.
+   */
+  readonly quietFirstHedgeSize: number;
+  /**
    * Each direct response multiplies the number of records that a member may get by this factor. The default of 8 is an
    * estimate. Raising it wastes more copies if HTTP overtakes gossip by chance.
    */
@@ -91,6 +96,7 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
     minMarginMs: 20,
     initialMarginMs: 100,
     maxUnconfirmedBatches: 64,
+    quietFirstHedgeSize: 4,
     growthFactor: 8,
     budget: { windowMs: 20_000, maxWastedFraction: 0.005, minRecords: 10 },
   },
