@@ -2,11 +2,8 @@
 # Shows that a request waits without a time limit if a connection to PostgreSQL or to Redis goes silent.
 # shellcheck source=test/sweep/apps/reproduction.sh
 source "$(dirname "$0")/../reproduction.sh"
-
-send_request() {
-  run_curl "$1" --header 'authorization: Bearer example-token' --json '{ "title": "a" }' \
-    http://127.0.0.1:8055/items/notes
-}
+# shellcheck source=test/sweep/apps/directus/request.sh
+source ./request.sh
 
 start_project
 signal_postgres_connections database directus STOP
