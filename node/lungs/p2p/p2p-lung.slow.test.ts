@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import net from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { promisify } from 'node:util';
+import { jest } from '@jest/globals';
 import {
   identityFrom,
   linked,
@@ -15,6 +16,7 @@ import {
 } from '../../test/contract/lung-kit.ts';
 import { SilentProxy } from '../../test/contract/lung-proxy.ts';
 import type { Clock, TrafficCounter, LungEvent } from '../../ports.ts';
+import { AddressBook } from './peers/address-book.ts';
 import { P2pLung } from './p2p-lung.ts';
 import type { P2pLungDependencies } from './p2p-lung.ts';
 import { P2pStartError } from '../../errors.ts';
@@ -314,6 +316,27 @@ describe('finding peers', () => {
     expect(a.isLinked(b.id)).toBe(true);
   });
 
+  it('spreads its dials after a new link, but only to unconnected members that HTTP reaches', async () => {
+    const spreadDials = jest.spyOn(AddressBook.prototype, 'spreadDials');
+    cleanups.push(async () => spreadDials.mockRestore());
+    const connected = await started(2);
+    const reachedId = identityFrom(3).id;
+    const unreachedId = identityFrom(4).id;
+
+    const dialler = await started(
+      1,
+      { bootstrap: connected.lung.getListenMultiaddrs() },
+      { isReachedOverHttp: (peer) => peer !== unreachedId },
+    );
+    await linked(dialler, connected);
+
+    // Both lungs have a new link, but only the dialler knows of any member that HTTP reaches.
+    const postponedIds = spreadDials.mock.calls.flatMap(([_now, canWait]) =>
+      [connected.id, reachedId, unreachedId].filter(canWait),
+    );
+    expect(new Set(postponedIds)).toEqual(new Set([reachedId]));
+  });
+
   it('waits for a peer that starts later', async () => {
     const first = await started(2);
     const port = portOf(first);
@@ -407,6 +430,31 @@ describe('what members ask each other besides gossip', () => {
       'out beat': 73,
       'in beat': 73,
     });
+  });
+});
+
+describe('a cancelled request', () => {
+  it('fails before its timeout, ends at the peer, and leaves other requests running', async () => {
+    // The peer leaves the requests open, and no timeout ends them during the test.
+    const b = await started(2, { inboundExchangeTimeoutMs: 600_000 });
+    const a = await started(1, { bootstrap: b.lung.getListenMultiaddrs() });
+    await linked(a, b);
+    b.onAsked = () => undefined;
+    for (const exchange of [1, 2]) {
+      const bytes = Uint8Array.of(exchange);
+      a.lung.perform({ type: 'send-request', peer: b.id, exchange, bytes, timeoutMs: 600_000 });
+      await until('the request has arrived', () => b.all('request-received').length === exchange);
+    }
+    const [cancelledRequest, otherRequest] = b.all('request-received');
+
+    a.lung.perform({ type: 'cancel-request', exchange: 1 });
+    await until('the request has failed', () => a.all('request-failed').length > 0);
+    await until('the peer has noticed', () => cancelledRequest?.isRequesterWaiting?.() === false);
+    otherRequest?.respond(Uint8Array.of(3));
+    await until('the other request has ended', () => a.all('response-received').length > 0);
+
+    expect(a.all('request-failed')).toMatchObject([{ exchange: 1, reason: 'cancelled' }]);
+    expect(a.all('response-received')).toMatchObject([{ exchange: 2 }]);
   });
 });
 
