@@ -20,6 +20,10 @@ export function formatCount(count: number): BilingualText {
   return toBothNotations(formatNumber(count, 0));
 }
 
+export function formatMoney(centavos: number): BilingualText {
+  return toBothNotations(`R$ ${formatNumber(centavos / 100, 2)}`);
+}
+
 /** Formats a duration in milliseconds below one second, and otherwise rounds it up to tenths of a second. */
 export function formatDuration(durationMs: number): BilingualText {
   if (durationMs < 1_000) return toBothNotations(`${Math.ceil(durationMs)} ms`);

@@ -3,7 +3,12 @@ import type { BilingualText, Op, SummaryPageContent, SummarySection } from 'aeth
 import { translateToPortuguese } from '../../chaos/report/translation.ts';
 import { TRANSLATIONS } from '../portuguese.ts';
 import { faultFacts } from '../test/support/fault-facts.ts';
-import { createGenesisOp, createPaymentOps, createSteadyCalls } from '../test/support/payment-ops.ts';
+import {
+  createDrillOp,
+  createGenesisOp,
+  createPaymentOps,
+  createSteadyCalls,
+} from '../test/support/payment-ops.ts';
 import type { TestCall } from '../test/support/payment-ops.ts';
 import { LEDGER_EVENTS } from './operations.ts';
 import { PAYMENTS_PAGE } from './payments-page.ts';
@@ -89,6 +94,41 @@ it('says so if no drill was run', () => {
   const drill = buildPage(createPaymentOps([]))?.sections[1];
 
   expect(drill?.paragraphs?.[0]?.english).toMatch(/^No drill was run/);
+});
+
+it('shows the results of each drill, and what a drill that has failed could not measure', () => {
+  const lostPayments = [
+    { id: 'north.1.a', amount: 123_400 },
+    { id: 'north.1.b', amount: 56 },
+  ];
+  const events = [
+    createGenesisOp(0),
+    createDrillOp(1_000, { step: 'lost', site: 'north' }),
+    createDrillOp(3_000, { step: 'commanded' }),
+    createDrillOp(8_000, { step: 'returned' }),
+    createDrillOp(8_750, { step: 'stopped', reason: 'taken over' }),
+    createDrillOp(9_000, { step: 'listed', lostPayments }),
+    createGenesisOp(10_000),
+    createDrillOp(11_000, { step: 'lost', site: 'south' }),
+    createDrillOp(12_000, { step: 'returned' }),
+    createGenesisOp(20_000),
+    createDrillOp(21_000, { step: 'lost', site: 'north' }),
+    createDrillOp(22_000, { step: 'listed', lostPayments: [] }),
+  ];
+  const ops = createPaymentOps([{ sentAt: 2_000, endedAt: 7_200, responder: 'north-3' }], events);
+
+  const drills = buildPage(ops)?.sections[1];
+  expect(drills?.table?.columns.map(({ portuguese }) => portuguese)).toEqual([
+    'Perda do Norte',
+    'Perda do Sul',
+    'Perda do Norte',
+  ]);
+  expect(listRows(drills, 'english')).toEqual([
+    'Recovery time: 4.2 s | did not recover | did not recover',
+    'Whole outage: 6.2 s | did not recover | did not recover',
+    'Settled payments lost: 2 (R$ 1,234.56) | not determined | 0 (R$ 0.00)',
+    'The old site: returned, stopped after 750 ms | returned, did not stop | did not return',
+  ]);
 });
 
 function buildPage(ops: readonly Op[]): SummaryPageContent | null {

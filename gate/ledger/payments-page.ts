@@ -3,7 +3,7 @@
  * payment system (see ledger/README.md). The page is for a reader from a bank. It shows the payment measures, the
  * results of a disaster drill, and what the run does not prove.
  *
- * ./measures-table.ts creates the table of measures, and the lab adds what ran and the verdict.
+ * ./measures-table.ts and ./drill-table.ts create the two tables, and the lab adds what ran and the verdict.
  */
 import { FAULT_EVENT, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type {
@@ -13,6 +13,8 @@ import type {
   SummaryPageContent,
   SummarySection,
 } from 'aethel-chaos/plugin';
+import { createDrillSection } from './drill-table.ts';
+import { DrillTracker } from './drill-tracker.ts';
 import { createMeasuresSection } from './measures-table.ts';
 import { LEDGER_EVENTS } from './operations.ts';
 import { PaymentMeter } from './payment-measures.ts';
@@ -28,18 +30,6 @@ const PROCESS_FAULT_LABELS = {
   killed: 'ledger process killed',
   frozen: 'ledger process frozen',
   'wrong-clock': 'ledger process with a wrong clock',
-};
-
-const NO_DRILL_SECTION: SummarySection = {
-  title: { english: 'Drill: the loss of a data centre', portuguese: 'Simulado: perda de um data center' },
-  paragraphs: [
-    {
-      english: 'No drill was run, so this run shows neither a recovery time nor a number of lost payments.',
-      portuguese:
-        'Nenhum simulado foi executado; esta execução não mostra tempo de recuperação nem número de pagamentos ' +
-        'perdidos.',
-    },
-  ],
 };
 
 const TEST_LIMITS_SECTION: SummarySection = {
@@ -59,8 +49,9 @@ const TEST_LIMITS_SECTION: SummarySection = {
         'Distância real e falhas independentes. Os dois sites dividem processadores, discos e energia.',
     },
     {
-      english: 'Capacity. The load is a small, fixed rate of payments between a few accounts.',
-      portuguese: 'A capacidade. A carga é uma taxa pequena e fixa de pagamentos entre poucas contas.',
+      english: 'Capacity, or the recovery of a large ledger. The load is small, and so is the ledger.',
+      portuguese:
+        'A capacidade, ou a recuperação de um livro-razão grande. A carga é pequena, e o livro também.',
     },
     {
       english: 'The time that people need to notice a disaster, to decide, and to provide new machines.',
@@ -100,29 +91,33 @@ class PaymentsPageBuilder implements SummaryPageBuilder {
   readonly #faultLabels: string[] = [];
   /** Scenarios without a ledger may share the run, each as a chapter. Their faults do not belong on the page. */
   #isLedgerRunning = false;
-  #hasLedgerStarted = false;
+  /** There is one tracker for each ledger that the run has started. */
+  readonly #drillTrackers: DrillTracker[] = [];
 
   add(op: Op): void {
     if (LEDGER_EVENTS.genesis.is(op)) {
       this.#isLedgerRunning = true;
-      this.#hasLedgerStarted = true;
+      this.#drillTrackers.push(new DrillTracker());
     }
     if (LAB_EVENTS.chapterEnd.is(op)) this.#isLedgerRunning = false;
     if (!this.#isLedgerRunning) return;
 
     this.#meter.add(op);
+    this.#drillTrackers.at(-1)?.add(op);
     if (FAULT_EVENT.is(op) && op.value.phase === 'begun') this.#faultLabels.push(op.value.label);
     if (LEDGER_EVENTS.process.is(op) && op.value.state !== 'started')
       this.#faultLabels.push(PROCESS_FAULT_LABELS[op.value.state]);
   }
 
   build(): SummaryPageContent | null {
-    if (!this.#hasLedgerStarted) return null;
+    const hasLedgerStarted = this.#drillTrackers.length > 0;
+    if (!hasLedgerStarted) return null;
 
+    const drills = this.#drillTrackers.flatMap(({ result }) => result ?? []);
     const measuresSection = createMeasuresSection(this.#meter.measure());
     return {
       faultLabels: this.#faultLabels,
-      sections: [measuresSection, NO_DRILL_SECTION, TEST_LIMITS_SECTION, LEDGER_LIMITS_SECTION],
+      sections: [measuresSection, createDrillSection(drills), TEST_LIMITS_SECTION, LEDGER_LIMITS_SECTION],
     };
   }
 }

@@ -1,6 +1,6 @@
 /** Builds histories of the ledger's payments, for the tests of the payment measures and of their page. */
 import { toOps } from '../../../chaos/core/history/call.ts';
-import type { Op } from '../../../chaos/core/history/op.ts';
+import type { InferOp, Op } from '../../../chaos/core/history/op.ts';
 import { formatTransferId, LEDGER_EVENTS, PAY_CALL, toCallOutcome } from '../../ledger/operations.ts';
 import type { Payment } from '../../ledger/operations.ts';
 
@@ -17,6 +17,8 @@ export interface TestCall {
   /** The default is a deadline that no test reaches. */
   readonly deadlineAt?: number;
   readonly purpose?: Payment['purpose'];
+  /** The name of the process that sends the result. */
+  readonly responder?: string;
 }
 
 const START_EPOCH_MS = 1_800_000_000_000;
@@ -41,8 +43,13 @@ export function createSteadyCalls(site: string, from: number, to: number): reado
   });
 }
 
+/** Returns the event of one step of a site-loss drill. */
+export function createDrillOp(time: number, step: InferOp<typeof LEDGER_EVENTS.drill>['value']): Op {
+  return { ...LEDGER_EVENTS.drill.createOp(step), time };
+}
+
 function toCallOps(call: TestCall, index: number): readonly Op[] {
-  const { sentAt, endedAt = Infinity, outcome = 'settled', site = 'north', purpose } = call;
+  const { sentAt, endedAt = Infinity, outcome = 'settled', site = 'north', purpose, responder } = call;
   const { serialNumber = FIRST_DEFAULT_SERIAL_NUMBER + index, deadlineAt = DISTANT_DEADLINE_MS } = call;
 
   const id = formatTransferId(site, START_EPOCH_MS + deadlineAt, serialNumber);
@@ -51,7 +58,7 @@ function toCallOps(call: TestCall, index: number): readonly Op[] {
     f: PAY_CALL.f,
     node: `ledger-${site}`,
     input: { id, from: 'Ana', to: 'Bia', amount: 1, sentMs: START_EPOCH_MS + sentAt, purpose },
-    output: { outcome },
+    output: { outcome, responder },
     outcome: toCallOutcome(outcome),
     invokedAt: sentAt,
     endedAt,
