@@ -9,58 +9,37 @@
  * This is the main file of the folder. Read ./README.md next, then ./server.ts for the HTTP API, and ./service.ts for
  * how a process connects the logic in ./core/ with the nodes.
  */
-import { randomBytes, type KeyObject } from 'node:crypto';
-import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { program, type Command } from 'commander';
-import winston from 'winston';
 import { z } from 'zod';
-import { createProxyFetch } from '../node/system/network/proxy-fetch.ts';
-import { createLedgerServer } from './server.ts';
-import { formatEntryLine, readArchivedLines } from './archive.ts';
-import { auditLedger, type AuditResult } from './audit.ts';
-import { parseDeadlineMs, parseDecidingSite, parseEntryHeader, type Entry } from './core/schema.ts';
+import { printAudit, printLostPayments, printOutcomes, printReceipts } from './commands/offline-checks.ts';
+import {
+  EXIT_CODES,
+  getProxyFetch,
+  readNodeToken,
+  requireOperatorKey,
+  type CommonOptions,
+} from './commands/shared.ts';
+import { serve, takeOverSite } from './commands/site-process.ts';
 import { ConfigDirectory, generatePrivateKey } from './config-directory.ts';
-import { tryParseJson, LedgerSigner, derivePublicKey, type ProvenDecision } from './signer.ts';
-import { checkReceipts, describeCheckedReceipts, type CheckedReceipt } from './lost-payments.ts';
-import { fetchIdentity, NodeClients, toWitnessFields, type NodeIdentity } from './node-clients.ts';
-import { describeInvalidReceipt, verifyReceiptsInText } from './receipt-files.ts';
-import { Service } from './service.ts';
+import { fetchIdentity, toWitnessFields, type NodeIdentity } from './node-clients.ts';
+import { LedgerSigner, derivePublicKey } from './signer.ts';
 import { SiteClient } from './site-client.ts';
-import { planTakeover } from './takeover-plan.ts';
-import { Takeover } from './takeover.ts';
 
-/** `usage` is also the exit code for any other error, and for an audit that cannot reach a verdict. */
-const EXIT_CODES = { violation: 1, usage: 2, interrupted: 130 } as const;
 /** How often `init` tries to reach a node. Docker Compose starts `init` and the nodes together, so `init` must wait. */
 const MAX_NODE_ATTEMPTS = 60;
 const NODE_RETRY_DELAY_MS = 1_000;
-const AUDIT_PROGRESS_INTERVAL_MS = 5_000;
 const OPERATOR_DIRECTORY_NAME = 'operator';
 
 // commander derives the fields of the following types from the flags, which are described below.
-
-interface CommonOptions {
-  readonly dir: string;
-  readonly latticeTokenFile?: string;
-}
 
 interface InitOptions extends CommonOptions {
   readonly sites: readonly string[];
   readonly accounts: readonly string[];
   readonly checkpointEvery: string;
-}
-
-interface ServeOptions extends CommonOptions {
-  readonly site: string;
-  readonly host: string;
-  readonly port: string;
-  readonly nodes: readonly string[];
-  readonly archive?: string;
 }
 
 interface OrderOptions extends CommonOptions {
@@ -70,24 +49,6 @@ interface OrderOptions extends CommonOptions {
   readonly key?: string;
   readonly witnesses?: readonly string[];
 }
-
-interface TakeoverFlags extends Omit<ServeOptions, 'archive'> {
-  readonly siteDir: string;
-  readonly otherSites: readonly string[];
-  readonly archives: readonly string[];
-  readonly receipts: readonly string[];
-  readonly yes?: true;
-  readonly force?: true;
-  /** This is false with the flag `--no-serve`. */
-  readonly serve: boolean;
-}
-
-// The file name `-` stands for standard input. That input is read here, asynchronously, because a synchronous read of a
-// pipe can fail with EAGAIN.
-const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
-
-/** All requests share one `fetch`, so that they all pause after a proxy has refused the login. */
-let sharedProxyFetch: typeof fetch | undefined;
 
 // Several commands share these flags. Each constant holds a flag and its help text.
 const HOST_FLAG = ['--host <address>', 'the address to listen on', '127.0.0.1'] as const;
@@ -338,186 +299,6 @@ function parseAccount(argument: string, siteCount: number) {
   return { name, shares };
 }
 
-async function serve(options: ServeOptions): Promise<void> {
-  exitWhenStopped();
-  const directory = new ConfigDirectory(options.dir);
-  const { site, archive: archiveDirectory = directory.archivePath } = options;
-  const logger = createLogger();
-  const nodes = new NodeClients(getNodeOptions(options));
-  const signer = directory.loadSigner();
-  const service = new Service({ signer, nodes, directory, logger }, { site, archiveDirectory });
-
-  await listen(service, directory.readToken(), logger, options);
-  await service.run();
-}
-
-/** Checks the preconditions, takes the site over, lists the lost payments, and goes on as a process of the site. */
-async function takeOverSite(flags: TakeoverFlags): Promise<void> {
-  const { site, siteDir, archives: survivingArchives } = flags;
-  const operatorDirectory = new ConfigDirectory(flags.dir);
-  const signer = operatorDirectory.loadSigner();
-  const operatorKey = requireOperatorKey(operatorDirectory, signer);
-  const token = operatorDirectory.readToken();
-  for (const archive of survivingArchives) readdirSync(archive);
-  const receiptFiles = listReceiptFiles(flags.receipts);
-
-  // Until the takeover is complete, the log would only report that the site is lost.
-  const logger = createLogger();
-  logger.silent = true;
-  const siteClients = flags.otherSites.map((url) => new SiteClient(getProxyFetch(), { url, token }));
-  const dependencies = { signer, siteDirectory: new ConfigDirectory(siteDir), siteClients, logger };
-  const options = { site, nodes: getNodeOptions(flags), isForced: flags.force === true };
-
-  const stopExitHandler = exitWhenStopped(EXIT_CODES.interrupted);
-  console.log(`Checking whether ${site} can be taken over.`);
-  const plan = await planTakeover(dependencies, options);
-  if (plan.type === 'needed' && flags.yes !== true)
-    throw new Error(
-      `The site ${site} can be taken over. The nodes have its entries up to ${plan.state.head.sequence}, and later ` +
-        `payments are lost unless an archive has them. Nothing was changed. If ${site} is lost for good, add --yes.`,
-    );
-
-  const genesisJson = readFileSync(join(flags.dir, 'genesis.json'), 'utf8');
-  const takeover = new Takeover(
-    { ...dependencies, operatorKey, reportProgress: console.log },
-    { ...options, token, genesisJson, survivingArchives },
-  );
-  const { service } = takeover;
-  await takeover.run(plan).catch((error: Error) => {
-    throw new Error(`${error.message}\nThe takeover is not complete. Repeat the command to continue it.`);
-  });
-  console.log(describeTakeover(service, siteDir));
-
-  if (flags.serve) {
-    logger.silent = false;
-    await listen(service, token, logger, flags);
-    stopExitHandler();
-    exitWhenStopped();
-  }
-  if (receiptFiles.length > 0) await printLostPaymentsOfService(service, siteDir, receiptFiles);
-  if (!flags.serve) process.exit(0);
-}
-
-function describeTakeover({ site }: Service, siteDirectory: string): string {
-  const order = site.book?.state.authority?.order;
-  const lastKeptHash = order?.type === 'recover' ? order.after : null;
-  const recoveryEntry = site.book?.entries.find(
-    ({ sealed }) => parseEntryHeader(sealed).previous === lastKeptHash,
-  );
-  const position =
-    recoveryEntry === undefined ? '' : `, and continues after entry ${recoveryEntry.sequence - 1}`;
-  return (
-    `The site ${site.name} is taken over${position}. Back up the key in ${siteDirectory}, and start further ` +
-    'processes from that directory with `serve`.'
-  );
-}
-
-/** A failure is only reported, because it must not end a process that has just begun to serve payments. */
-async function printLostPaymentsOfService(
-  service: Service,
-  siteDirectory: string,
-  receiptFiles: readonly string[],
-): Promise<void> {
-  const { signer, site } = service;
-  try {
-    const receipts = await readValidReceipts(receiptFiles, signer);
-    if (site.book === undefined) return;
-
-    const head = { site: site.name, ...site.book.state.head, time: Date.now() };
-    const entryLines = site.book.entries.map(formatEntryLine);
-    const archives = [new ConfigDirectory(siteDirectory).archivePath];
-    const chain = { head, readLines: () => readChainLines(site.name, archives, [{ head, entryLines }]) };
-    console.log(describeCheckedReceipts(await checkReceipts(signer, chain, receipts)).join('\n'));
-  } catch (error) {
-    console.error(`The lost payments could not be listed: ${String(error)}. Use the command \`lost\`.`);
-  }
-}
-
-async function printLostPayments(
-  sources: readonly string[],
-  options: CommonOptions & { receipts: string[] },
-): Promise<void> {
-  const signer = new ConfigDirectory(options.dir).loadSigner();
-  const { archiveDirectories, siteExports } = readSources(sources, signer);
-  if (siteExports.length === 0)
-    throw new Error(
-      "No export was given. Save the output of GET /export at the site's new process, and pass that file.",
-    );
-
-  const receipts = await readValidReceipts(listReceiptFiles(options.receipts), signer);
-  // If a site has several exports, the last in this order is the newest.
-  const heads = siteExports.map(({ head }) => head).toSorted((a, b) => a.time - b.time);
-  const newestHeads = new Map(heads.map((head) => [head.site, head]));
-  const checkedReceipts: CheckedReceipt[][] = [];
-  for (const [site, head] of newestHeads) {
-    const readLines = () => readChainLines(site, archiveDirectories, siteExports);
-    checkedReceipts.push([...(await checkReceipts(signer, { head, readLines }, receipts))]);
-  }
-
-  const uncheckedCount = receipts.filter(({ site }) => !newestHeads.has(site)).length;
-  if (uncheckedCount > 0)
-    console.log(`skipped ${uncheckedCount} receipts of sites whose export was not given`);
-  console.log(describeCheckedReceipts(checkedReceipts.flat()).join('\n'));
-
-  const statuses = new Set(checkedReceipts.flat().map(({ status }) => status));
-  statuses.delete('kept');
-  if (statuses.has('unknown')) process.exitCode = EXIT_CODES.usage;
-  else if (statuses.size > 0) process.exitCode = EXIT_CODES.violation;
-}
-
-/**
- * Makes a long-running command exit at a signal, or when its parent process has died.
- *
- * @returns A function that removes the handlers.
- */
-function exitWhenStopped(exitCode = 0): () => void {
-  const exit = (): never => process.exit(exitCode);
-  // If the parent process has an IPC channel to this process, `disconnect` reports that the parent has died.
-  const events = ['SIGINT', 'SIGTERM', 'disconnect'];
-  for (const event of events) process.on(event, exit);
-
-  // The parent may have died before the listener was added. `process.send` exists only if there was an IPC channel.
-  const hasParentDied = process.send !== undefined && !process.connected;
-  if (hasParentDied) exit();
-
-  return () => {
-    for (const event of events) process.off(event, exit);
-  };
-}
-
-function createLogger(): winston.Logger {
-  const { format } = winston;
-  return winston.createLogger({
-    format: format.combine(format.timestamp(), format.json()),
-    transports: new winston.transports.Console(),
-  });
-}
-
-function getNodeOptions(options: Pick<ServeOptions, 'dir' | 'nodes' | 'latticeTokenFile'>) {
-  return { urls: options.nodes, token: readNodeToken(options), fetch: getProxyFetch() };
-}
-
-/** Starts the HTTP API of a process. */
-async function listen(
-  service: Service,
-  token: string,
-  logger: winston.Logger,
-  { host, port }: Pick<ServeOptions, 'host' | 'port'>,
-): Promise<void> {
-  const server = createLedgerServer(service, token, (error) => {
-    logger.error('a request failed', { error: String(error) });
-  });
-  server.listen(Number(port), host);
-  await once(server, 'listening');
-
-  const address = server.address() as AddressInfo;
-  logger.info('listening', {
-    site: service.site.name,
-    ledger: service.signer.genesisHash,
-    port: address.port,
-  });
-}
-
 function generateSiteKey({ dir }: CommonOptions): void {
   const publicKey = new ConfigDirectory(dir).writeKey();
   console.log(publicKey);
@@ -559,217 +340,6 @@ async function sendOrder(
   console.log(`${site.name} has carried out order ${orderNumber}`);
 }
 
-/** @throws If a proxy variable is invalid. Commands that send no request never call this, and so ignore the mistake. */
-function getProxyFetch(): typeof fetch {
-  sharedProxyFetch ??= createProxyFetch(process.env);
-  return sharedProxyFetch;
-}
-
-function requireOperatorKey(directory: ConfigDirectory, signer: LedgerSigner): KeyObject {
-  const operatorKey = directory.findPrivateKey(signer.genesis.operator_key);
-  if (operatorKey !== undefined) return operatorKey;
-
-  throw new Error(
-    `${directory.path} does not contain the operator's private key. ` +
-      'Set --dir to the directory "operator" that `init` created.',
-  );
-}
-
-function printReceipts(file: string, { dir }: CommonOptions): void {
-  const signer = new ConfigDirectory(dir).loadSigner();
-  for (const { decision, site, sequence, time } of readReceiptsOrExit(file, signer)) {
-    const { id, from, to, amount, outcome } = decision;
-    const payment = `${amount} centavos from ${from} to ${to}`;
-    const result = outcome === 'settled' ? `paid ${payment}` : `was rejected (${outcome}): ${payment}`;
-    console.log(`valid: ${id} ${result}`);
-    console.log(`accepted at ${new Date(time).toISOString()}, and final in entry ${sequence} of ${site}`);
-  }
-  console.log(
-    `ledger ${signer.genesisHash}; compare this hash with the hash that the operator has published`,
-  );
-}
-
-function printAudit(sources: readonly string[], options: CommonOptions & { receipts: string[] }): void {
-  const signer = new ConfigDirectory(options.dir).loadSigner();
-  const receipts = options.receipts.flatMap((file) => readReceiptsOrExit(file, signer));
-  const { result, heads } = runAudit(signer, sources, receipts);
-  const verdict = getVerdict(result);
-
-  if (verdict === 'sound') {
-    for (const { name, balance } of result.accounts) console.log(`${name} ${balance}`);
-  }
-  for (const site of result.outdated)
-    console.log(
-      `${site}'s export may be too old: it lacks money that another site has received from ${site}. ` +
-        'Export the site again (GET /export), and repeat the audit.',
-    );
-  if (result.abandoned > 0) {
-    console.log(`a recovery has abandoned ${result.abandoned} archived entries; their payments do not count`);
-  }
-  if (verdict === 'UNDECIDED') process.exitCode = EXIT_CODES.usage;
-
-  for (const { site, sequence, time } of heads) {
-    console.log(`${site} had ${sequence} entries at ${new Date(time).toISOString()}`);
-  }
-  console.log(
-    `ledger ${signer.genesisHash}\n${verdict}: ${result.entries} entries with ${result.settled} settled and ` +
-      `${result.rejected} rejected transfers`,
-  );
-}
-
-function getVerdict({ violations, outdated: outdatedSites }: AuditResult) {
-  if (violations.length > 0) return 'NOT SOUND';
-  if (outdatedSites.length > 0) return 'UNDECIDED';
-  return 'sound';
-}
-
-/** Audits the ledger, and prints the outcome of each transfer whose id is given, or of all transfers. */
-function printOutcomes(sources: readonly string[], { dir, ids }: CommonOptions & { ids?: string[] }): void {
-  const unresolvedIds = new Set(ids);
-  const lastEntryTimeBySite = new Map<string, number>();
-
-  const printTransfers = ({ site, operations, sequence, time }: Entry): void => {
-    lastEntryTimeBySite.set(site, time);
-    const acceptedAt = new Date(time).toISOString();
-
-    for (const operation of operations) {
-      if (operation.type !== 'transfer') continue;
-      const isRequested = ids === undefined || unresolvedIds.has(operation.id);
-      if (!isRequested) continue;
-
-      unresolvedIds.delete(operation.id);
-      const { type: _type, ...transfer } = operation;
-      // An entry has only one time, so that time fills both fields.
-      console.log(JSON.stringify({ ...transfer, sequence, accepted_at: acceptedAt, final_at: acceptedAt }));
-    }
-  };
-
-  const signer = new ConfigDirectory(dir).loadSigner();
-  const { result } = runAudit(signer, sources, [], printTransfers);
-  // `runAudit` has already printed any violations.
-  if (result.violations.length > 0) return;
-
-  // A transfer's id names its site and its deadline. Once that site's chain has passed the deadline, the transfer can
-  // never settle.
-  for (const id of unresolvedIds) {
-    const lastEntryTime = lastEntryTimeBySite.get(parseDecidingSite(id)) ?? 0;
-    const hasDeadlinePassed = lastEntryTime > parseDeadlineMs(id);
-    console.log(JSON.stringify({ id, outcome: hasDeadlinePassed ? 'none' : 'unknown' }));
-  }
-}
-
-/**
- * Audits the ledger. If there are violations, this function prints them and sets the exit code. Returns the audit's
- * result, and the head of each export, which states where the site's chain ends.
- *
- * @param sources The paths of export files and of archive directories.
- * @param onEntry Called with each valid entry.
- */
-function runAudit(
-  signer: LedgerSigner,
-  sources: readonly string[],
-  receipts: readonly ProvenDecision[],
-  onEntry?: (entry: Entry) => void,
-) {
-  const { archiveDirectories, siteExports } = readSources(sources, signer);
-  const heads = siteExports.map(({ head }) => head);
-  const readSiteLines = (site: string) => readChainLines(site, archiveDirectories, siteExports);
-
-  let lastProgressAt = performance.now();
-  const result = auditLedger(signer, { heads, readLines: readSiteLines, receipts }, (entry) => {
-    onEntry?.(entry);
-    if (performance.now() - lastProgressAt < AUDIT_PROGRESS_INTERVAL_MS) return;
-
-    lastProgressAt = performance.now();
-    console.error(`auditing entry ${entry.sequence} of ${entry.site}`);
-  });
-
-  for (const violation of result.violations) console.log(`violation: ${violation}`);
-  if (result.violations.length > 0) process.exitCode = EXIT_CODES.violation;
-  return { result, heads };
-}
-
-/** Divides the paths into archive directories and export files, and reads the exports. */
-function readSources(sources: readonly string[], signer: LedgerSigner) {
-  const archiveDirectories = sources.filter(isDirectory);
-  const exportFiles = sources.filter((path) => !archiveDirectories.includes(path));
-  return { archiveDirectories, siteExports: exportFiles.map((file) => readExport(file, signer)) };
-}
-
-/** Yields the stored entries of a site as lines of JSON, first from the archives and then from the exports. */
-function* readChainLines(
-  site: string,
-  archiveDirectories: readonly string[],
-  siteExports: readonly ReturnType<typeof readExport>[],
-): Generator<string> {
-  yield* readArchivedLines(archiveDirectories.filter(existsSync), site);
-  for (const { head, entryLines } of siteExports) {
-    if (head.site === site) yield* entryLines;
-  }
-}
-
-/**
- * Reads the output of `GET /export`. Its first line, the head, is the site's signed statement of where its chain ends.
- */
-function readExport(file: string, signer: LedgerSigner) {
-  const [firstLine = '', ...entryLines] = readFileOrStdin(file).split('\n');
-  const head = signer.verifyHead(tryParseJson(firstLine));
-  if (head === null)
-    throw new Error(
-      `${file} is not an export of this ledger: its first line has no valid signature. ` +
-        'Pass the unmodified output of GET /export, and check that --dir belongs to the same ledger.',
-    );
-
-  return { head, entryLines };
-}
-
-/** Reads the receipts in a file. The process exits unless there is at least one receipt, and all receipts are valid. */
-function readReceiptsOrExit(file: string, signer: LedgerSigner): readonly ProvenDecision[] {
-  const receipts = [...verifyReceiptsInText(readFileOrStdin(file), signer)];
-  const validReceipts = receipts.filter((receipt) => receipt !== null);
-  if (validReceipts.length > 0 && validReceipts.length === receipts.length) return validReceipts;
-
-  console.log(describeInvalidReceipt(file, signer));
-  process.exit(EXIT_CODES.violation);
-}
-
-/** Reads the valid receipts in the files. An invalid receipt is reported and sets the exit code, but hides no other. */
-async function readValidReceipts(
-  files: readonly string[],
-  signer: LedgerSigner,
-): Promise<readonly ProvenDecision[]> {
-  const receipts: ProvenDecision[] = [];
-  for (const file of files) {
-    let hasInvalidReceipt = false;
-    for (const receipt of verifyReceiptsInText(readFileOrStdin(file), signer)) {
-      if (receipt === null) hasInvalidReceipt = true;
-      else receipts.push(receipt);
-      // The process may be serving payments.
-      await yieldToEventLoop();
-    }
-
-    if (!hasInvalidReceipt) continue;
-    console.log(describeInvalidReceipt(file, signer));
-    process.exitCode = EXIT_CODES.violation;
-  }
-  return receipts;
-}
-
-/** Replaces each directory among the paths with the files in it and below it. */
-function listReceiptFiles(paths: readonly string[]): readonly string[] {
-  return paths.flatMap((path) => {
-    if (!isDirectory(path)) return [path];
-
-    const items = readdirSync(path, { recursive: true, withFileTypes: true });
-    return items.filter((item) => !item.isDirectory()).map((item) => join(item.parentPath, item.name));
-  });
-}
-
-/** @throws If the path does not exist. The path `-` stands for standard input. */
-function isDirectory(path: string): boolean {
-  return path !== '-' && statSync(path).isDirectory();
-}
-
 /**
  * Returns the fields that name these witnesses in the genesis or in an order.
  *
@@ -803,13 +373,4 @@ async function fetchIdentityWithRetries(
       await sleep(NODE_RETRY_DELAY_MS);
     }
   }
-}
-
-/** Returns the API token of the key-value nodes, or undefined if the user has named no token file. */
-function readNodeToken({ latticeTokenFile }: CommonOptions): string | undefined {
-  return latticeTokenFile === undefined ? undefined : readFileOrStdin(latticeTokenFile).trim();
-}
-
-function readFileOrStdin(file: string): string {
-  return file === '-' ? standardInput : readFileSync(file, 'utf8');
 }
