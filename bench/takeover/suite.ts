@@ -30,7 +30,10 @@ import {
 import { createNodeNetwork, NODE_GROUP_ID, type NodeNetwork } from './network.ts';
 
 const CLIENT_NAMES = ['majority', 'plain', 'payments'] as const;
-const MEASUREMENT_NAMES = [...CLIENT_NAMES, 'load', 'processor'] as const;
+const WRITE_KINDS = ['plain', 'majority'] as const;
+/** The measurements under full load. Those that end in `-busy` run beside busy loops. */
+const LOAD_NAMES = ['load-plain', 'load-majority', 'load-plain-busy', 'load-majority-busy'] as const;
+const MEASUREMENT_NAMES = [...CLIENT_NAMES, ...LOAD_NAMES, 'processor'] as const;
 type ClientName = (typeof CLIENT_NAMES)[number];
 
 const CLIENT_DESCRIPTIONS: Readonly<Record<ClientName, string>> = {
@@ -41,11 +44,9 @@ const CLIENT_DESCRIPTIONS: Readonly<Record<ClientName, string>> = {
 
 const BUSY_LOOP_COUNT = 6;
 /** A busy loop exits by itself after this time. The benchmark normally kills it much earlier. */
-const MAX_BUSY_LOOP_MS = 120_000;
-const WRITE_KINDS = ['plain', 'majority'] as const;
+const MAX_BUSY_LOOP_MS = 300_000;
 const WARM_UP_MS = 4_000;
 const TURN_MS = 1_000;
-const TURN_COUNT = 4;
 const MIN_RATE_RATIO = 0.95;
 const MAX_HEDGED_PERCENT = 5;
 
@@ -54,6 +55,7 @@ interface Options {
   readonly against: string;
   readonly rounds: number;
   readonly pairs: number;
+  readonly turns: number;
   /** The round trip between distant nodes in ms, or 0 to skip those measurements. */
   readonly roundTrip: number;
   readonly only: readonly (typeof MEASUREMENT_NAMES)[number][];
@@ -81,6 +83,9 @@ export const takeoverSuite: Suite<Options> = {
     createAgainstOption(),
     createWholeNumberOption('--rounds <n>', 'number of cuts for each client and build', 1, 100).default(5),
     createWholeNumberOption('--pairs <n>', 'how often each build is put under full load', 1, 100).default(5),
+    createWholeNumberOption('--turns <n>', 'how many turns of 1 s each build gets in a pair', 1, 30).default(
+      10,
+    ),
     createWholeNumberOption(
       '--round-trip <ms>',
       'the cuts are repeated with this round trip between the nodes; 0 skips that',
@@ -111,7 +116,8 @@ async function run(options: Options, context: SuiteContext): Promise<readonly Re
         ...(await compareCuts(versions, { clientName, roundTripMs, rounds: options.rounds }, context)),
       );
   }
-  if (options.only.includes('load')) rows.push(...(await compareFullLoad(versions, options.pairs, context)));
+  if (LOAD_NAMES.some((name) => options.only.includes(name)))
+    rows.push(...(await compareFullLoad(versions, options, context)));
   if (options.only.includes('processor')) rows.push(...(await compareProcessorCost(versions, context)));
   return rows;
 }
@@ -161,9 +167,10 @@ async function createClient(
 /** Compares the write rates of healthy clusters, and reports the new build's largest share of hedged writes. */
 async function compareFullLoad(
   versions: Pair<Version>,
-  pairCount: number,
+  options: Options,
   { signal, reportProgress }: SuiteContext,
 ): Promise<readonly ResultRow[]> {
+  const { pairs: pairCount } = options;
   const maxHedgedPercents = new Map<string, number>();
   const pairs: Pair<Record<string, number>>[] = [];
 
@@ -172,7 +179,11 @@ async function compareFullLoad(
     const pair: Pair<Record<string, number>> = { old: {}, new: {} };
     await runOnTestCluster(versions.old, 0, signal, (oldCluster) =>
       runOnTestCluster(versions.new, 0, signal, async (newCluster) => {
-        for await (const { name, results } of runLoads({ old: oldCluster, new: newCluster }, pairIndex)) {
+        for await (const { name, results } of runLoads(
+          { old: oldCluster, new: newCluster },
+          pairIndex,
+          options,
+        )) {
           pair.old[name] = results.old.writesPerSecond;
           pair.new[name] = results.new.writesPerSecond;
           maxHedgedPercents.set(name, Math.max(results.new.hedgedPercent, maxHedgedPercents.get(name) ?? 0));
@@ -198,8 +209,9 @@ async function compareFullLoad(
 }
 
 /** Warms the clusters up, and measures both kinds of write, first alone and then beside busy loops. */
-async function* runLoads(clusters: Pair<TestCluster>, pairIndex: number) {
-  for (const kind of WRITE_KINDS) {
+async function* runLoads(clusters: Pair<TestCluster>, pairIndex: number, { only, turns }: Options) {
+  const usedKinds = WRITE_KINDS.filter((kind) => only.some((name) => name.startsWith(`load-${kind}`)));
+  for (const kind of usedKinds) {
     await runForBothBuilds(pairIndex, (versionName) =>
       measureFullLoad(clusters[versionName][kind], clusters[versionName].nodeUrls, WARM_UP_MS),
     );
@@ -210,24 +222,29 @@ async function* runLoads(clusters: Pair<TestCluster>, pairIndex: number) {
       clusters.new.sandbox.registerProcess(spawnBusyProcess(MAX_BUSY_LOOP_MS, { detached: true }));
 
     const condition = busyLoopCount === 0 ? 'full load' : `full load beside ${busyLoopCount} busy loops`;
-    for (const kind of WRITE_KINDS) {
+    const chosenKinds = usedKinds.filter((kind) =>
+      only.includes(`load-${kind}${busyLoopCount === 0 ? '' : '-busy'}`),
+    );
+    for (const kind of chosenKinds) {
       const name = `${condition}: ${kind === 'plain' ? 'plain writes' : 'w=majority'}`;
-      yield { name, results: await measureInTurns(clusters, kind, pairIndex) };
+      yield { name, results: await measureInTurns(clusters, kind, pairIndex, turns) };
     }
   }
 }
 
 /**
  * Puts the two clusters under load in short turns, and returns the mean results of each. The speed of a shared machine
- * drifts by a quarter within a minute, and short turns expose both builds to the same drift.
+ * drifts by a quarter within a minute, and short turns expose both builds to the same drift. Beside busy
+ * loops, the rate of a single turn varies by a factor of two, so a pair needs many turns.
  */
 async function measureInTurns(
   clusters: Pair<TestCluster>,
   kind: (typeof WRITE_KINDS)[number],
   pairIndex: number,
+  turnCount: number,
 ): Promise<Pair<FullLoadResult>> {
   const turns: Pair<FullLoadResult>[] = [];
-  for (let turnIndex = 0; turnIndex < TURN_COUNT; turnIndex += 1) {
+  for (let turnIndex = 0; turnIndex < turnCount; turnIndex += 1) {
     const turn = await runForBothBuilds(pairIndex + turnIndex, (versionName) =>
       measureFullLoad(clusters[versionName][kind], clusters[versionName].nodeUrls, TURN_MS),
     );
@@ -235,8 +252,8 @@ async function measureInTurns(
   }
 
   const computeMeans = (results: readonly FullLoadResult[]): FullLoadResult => ({
-    writesPerSecond: results.reduce((sum, result) => sum + result.writesPerSecond, 0) / TURN_COUNT,
-    hedgedPercent: results.reduce((sum, result) => sum + result.hedgedPercent, 0) / TURN_COUNT,
+    writesPerSecond: results.reduce((sum, result) => sum + result.writesPerSecond, 0) / turnCount,
+    hedgedPercent: results.reduce((sum, result) => sum + result.hedgedPercent, 0) / turnCount,
   });
   return {
     old: computeMeans(turns.map((turn) => turn.old)),
