@@ -132,7 +132,8 @@ async function writeKeyBeforeFault(context: GateContext, member: Member, { spec 
 
   // On a node that is cut off, the write may never end: a correct node refuses a write to a majority, and the client
   // keeps retrying.
-  if (isIsolated) await Promise.race([pendingWrite, context.time.wait(ISOLATED_WRITE_WAIT_MS)]);
+  const isCutOff = isIsolated || connectivity.isCutOffFromMajority(member.node.name);
+  if (isCutOff) await Promise.race([pendingWrite, context.time.wait(ISOLATED_WRITE_WAIT_MS)]);
   else await pendingWrite;
 }
 
