@@ -3,14 +3,15 @@
  * the ledger has one chain of entries in that store.
  *
  * When a site is lost, its archive may contain committed entries that no surviving node has received. The process that
- * takes over the site publishes those entries again, so that they are not lost in the recovery.
+ * takes over the site publishes those entries again, so that they are not lost in the recovery. A starting process also
+ * fills gaps from the archive. A lost site that returns can cause those, because it has removed entries from its nodes.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import type { Logger } from 'winston';
 import { LatticeError } from '../client/index.ts';
 import { readArchivedContinuation, type ChainPosition } from './branches.ts';
 import { ENTRIES_PER_PAGE, type ChainStore } from './chain-store.ts';
-import type { Entry } from './core/schema.ts';
+import { MIN_WITNESSES, type Entry } from './core/schema.ts';
 import { getQuorumSize, type SiteState } from './core/state.ts';
 import type { LedgerSigner } from './signer.ts';
 import type { NodeClients } from './node-clients.ts';
@@ -77,7 +78,7 @@ export class ArchiveImporter {
       const importKey = JSON.stringify([startPosition, fileNames]);
       if (importKey === this.#lastImportKey) return;
 
-      await this.#publishFrom(startPosition, getQuorumSize(state.witnesses.length));
+      await this.#publishFrom(startPosition, this.#getMinNodeCount(state));
       this.#lastImportKey = importKey;
     } catch (error) {
       if (error instanceof LatticeError) throw error;
@@ -98,11 +99,17 @@ export class ArchiveImporter {
       nodes.clients.map((client) => chainStore.hasNewerData(client, state)),
     );
     const responses = results.filter((result) => result.status === 'fulfilled');
-    if (responses.length < getQuorumSize(state.witnesses.length)) return false;
+    if (responses.length < this.#getMinNodeCount(state)) return false;
 
     const isBlockedByGap = missingSequence !== null;
     const doesAnyNodeHaveMore = responses.some((response) => response.value);
     return isBlockedByGap || !doesAnyNodeHaveMore;
+  }
+
+  /** Returns a quorum of the witnesses, unless a takeover continues the site on fewer nodes than that. */
+  #getMinNodeCount({ witnesses }: SiteState): number {
+    const nodeCount = Math.max(MIN_WITNESSES, this.#dependencies.nodes.clients.length);
+    return Math.min(getQuorumSize(witnesses.length), nodeCount);
   }
 
   /** @param minCopies The number of nodes that must store each entry. */

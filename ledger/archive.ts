@@ -102,6 +102,11 @@ export function formatEntryLine(entry: RetainedEntry): string {
   return `${JSON.stringify(entry.sealed)}\n`;
 }
 
+/** @throws If the directory cannot be read. */
+export function hasArchiveFiles(directory: string, site: string): boolean {
+  return readdirSync(directory).some((fileName) => FILE_NAME_PATTERN.exec(fileName)?.[1] === site);
+}
+
 /**
  * Yields the lines of a site's archive files, oldest first.
  *

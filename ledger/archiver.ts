@@ -64,7 +64,7 @@ export class Archiver {
    * Stores each new segment on disk or in the backlog. If a segment from an earlier call is no longer in `segments`,
    * its file is verified one last time. Calls must not overlap.
    *
-   * @param segments All completed segments that the site currently keeps in memory.
+   * @param segments All segments that the site currently keeps in memory.
    * @param minCopies The number of nodes that must store a file that goes to the backlog.
    * @throws LatticeError if both the disk and the nodes fail.
    */

@@ -8,7 +8,7 @@
  */
 import { existsSync } from 'node:fs';
 import { readArchivedLines } from './archive.ts';
-import type { Entry } from './core/schema.ts';
+import { findRecoveryOrder, getRecoveryEpoch, type Entry, type RecoveryOrder } from './core/schema.ts';
 import { tryParseJson, type LedgerSigner } from './signer.ts';
 
 /** The position in a chain at which reading is to continue. */
@@ -18,6 +18,11 @@ export interface ChainPosition {
   readonly sequence: number;
   /** The hash of the preceding entry, or null if that hash is unknown. */
   readonly previous: string | null;
+}
+
+interface Recovery {
+  readonly entry: Entry;
+  readonly order: RecoveryOrder;
 }
 
 /**
@@ -32,24 +37,30 @@ const MIN_ENTRY_WEIGHT = 20;
 
 /** Recognises the entries that a recovery has abandoned. Only a recovery that the operator has signed counts. */
 export class BranchFilter {
-  /** The entries that contain a recovery order, by the hash of the entry that each of them follows. */
-  readonly #recoveriesByPreviousHash = new Map<string, Entry>();
+  /** The recoveries that lead to the site's current chain. */
+  readonly #recoveries: readonly Entry[];
+  /** The recoveries that a later recovery has ignored, because it did not know of them. */
+  readonly #replacedRecoveryHashes: ReadonlySet<string>;
   readonly #abandonedHashes = new Set<string>();
 
   /** @param lines All stored entries of the site, as lines of JSON. The filter searches them for recoveries. */
   constructor(signer: LedgerSigner, site: string, lines: Iterable<string>) {
+    const recoveriesByHash = new Map<string, Recovery>();
     for (const line of lines) {
       // This cheap test avoids verifying the signature of every entry.
       if (!line.includes(RECOVERY_MARKER)) continue;
 
       const entry = signer.verifyEntry(tryParseJson(line), site);
-      if (entry === null || !isAuthorisedRecovery(entry)) continue;
-
-      // A recovered site can be lost again before anybody has seen its recovery. The later recovery then counts.
-      const otherRecovery = this.#recoveriesByPreviousHash.get(entry.previous);
-      const isLatest = otherRecovery === undefined || otherRecovery.time < entry.time;
-      if (isLatest) this.#recoveriesByPreviousHash.set(entry.previous, entry);
+      const order = entry === null ? null : findAuthorisedRecoveryOrder(entry);
+      if (entry !== null && order !== null) recoveriesByHash.set(entry.hash, { entry, order });
     }
+
+    const recoveries = [...recoveriesByHash.values()];
+    const replaced = recoveries.filter((recovery) => recoveries.some((other) => replaces(other, recovery)));
+    this.#replacedRecoveryHashes = new Set(replaced.map(({ entry }) => entry.hash));
+    this.#recoveries = recoveries
+      .filter((recovery) => !replaced.includes(recovery))
+      .map(({ entry }) => entry);
   }
 
   /** The number of distinct entries that `isAbandoned` has recognised so far. */
@@ -62,12 +73,11 @@ export class BranchFilter {
    * entries in order to recognise their successors, so pass the entries of each branch in their order.
    */
   isAbandoned(entry: Entry): boolean {
-    // A recovery gives the site a new key, so an abandoned entry has an older key. Two entries at one position with the
-    // new key mean that the site has signed two chains. Both are kept, so that an audit notices this.
-    const recovery = this.#recoveriesByPreviousHash.get(entry.previous);
-    const isReplacedByRecovery = recovery !== undefined && recovery.key !== entry.key;
-    const followsAbandonedEntry = this.#abandonedHashes.has(entry.previous);
-    if (!isReplacedByRecovery && !followsAbandonedEntry) return false;
+    const isAbandoned =
+      this.#replacedRecoveryHashes.has(entry.hash) ||
+      this.#abandonedHashes.has(entry.previous) ||
+      this.#recoveries.some((recovery) => contradicts(recovery, entry));
+    if (!isAbandoned) return false;
 
     this.#abandonedHashes.add(entry.hash);
     return true;
@@ -107,11 +117,31 @@ export function* readArchivedContinuation(
   }
 }
 
-/** Returns whether the entry is a recovery whose site, position and signing key match the operator's order in it. */
-function isAuthorisedRecovery(entry: Entry): boolean {
-  const [operation] = entry.operations;
-  if (operation?.type !== 'order' || operation.order.type !== 'recover') return false;
+/** Returns whether the entry stands in the place of a recovery, or of the entry that the recovery follows. */
+function contradicts(recovery: Entry, entry: Entry): boolean {
+  // A recovery gives the site a new key, so an abandoned entry has an older key. Two entries at one position with the
+  // new key mean that the site has signed two chains. Both are kept, so that an audit notices this.
+  if (entry.key === recovery.key) return false;
 
-  const { order } = operation;
-  return order.site === entry.site && order.after === entry.previous && order.public_key === entry.key;
+  // A takeover may keep an entry that only one witness had accepted, whereas the lost site went on with another.
+  const isRivalOfLastKeptEntry = entry.sequence === recovery.sequence - 1 && entry.hash !== recovery.previous;
+  return isRivalOfLastKeptEntry || entry.previous === recovery.previous;
+}
+
+/** Returns whether the first recovery is later than the second, and continues a chain that lacks the second. */
+function replaces(later: Recovery, earlier: Recovery): boolean {
+  const isSameRecovery =
+    later.entry.key === earlier.entry.key && later.entry.previous === earlier.entry.previous;
+  const epochDifference = getRecoveryEpoch(later.order) - getRecoveryEpoch(earlier.order);
+  const isLater = epochDifference === 0 ? later.entry.time > earlier.entry.time : epochDifference > 0;
+  // Along one chain, each order has a higher number than the orders before it.
+  return !isSameRecovery && isLater && later.order.number <= earlier.order.number;
+}
+
+/** Returns the entry's `recover` order, if the entry's site, position and signing key match that order. */
+function findAuthorisedRecoveryOrder(entry: Entry): RecoveryOrder | null {
+  const order = findRecoveryOrder(entry);
+  const isMatch =
+    order?.site === entry.site && order.after === entry.previous && order.public_key === entry.key;
+  return isMatch ? order : null;
 }

@@ -29,7 +29,14 @@ import { Backlog } from './backlog.ts';
 import { Book, type RetainedEntry } from './core/book.ts';
 import { BLANK_REGISTER, FINAL_BALLOT } from './core/proposer.ts';
 import type { RegisterCall, RegisterReading, Register } from './core/proposer.ts';
-import { SealedEntry, type Entry, type Operation } from './core/schema.ts';
+import {
+  findRecoveryOrder,
+  getRecoveryEpoch,
+  isRecoveryEntry,
+  SealedEntry,
+  type Entry,
+  type Operation,
+} from './core/schema.ts';
 import { formatRegisterName } from './core/site.ts';
 import { getOldestRetainedSequence, getQuorumSize, type SiteState } from './core/state.ts';
 import { tryParseJson, type LedgerSigner, type SignedStatement } from './signer.ts';
@@ -373,7 +380,9 @@ export class ChainStore {
       // Anybody can sign an entry with some key. Another entry therefore counts only if it is signed with the site's
       // key, or if it carries the operator's order to recover the site.
       return otherEntries.some(
-        (other) => other.hash !== entry.hash && (other.key === state.key || isLaterRecovery(other, state)),
+        (other) =>
+          other.hash !== entry.hash &&
+          ((other.key === state.key && !isRecoveryEntry(other)) || isRivalRecovery(other, state)),
       );
     });
     return { lost, contested };
@@ -587,11 +596,11 @@ export function getCheckpointEpoch({ checkpointName }: ChainPage): number {
   return Number(checkpointName.split('/', 1)[0]);
 }
 
-/** Returns whether the entry has an order that recovers the site from this state's epoch or from a later one. */
-function isLaterRecovery({ operations: [operation] }: Entry, state: SiteState): boolean {
-  return (
-    operation?.type === 'order' && operation.order.type === 'recover' && operation.order.number > state.epoch
-  );
+/** Returns whether the entry is another process's recovery of the site, into this state's epoch or a later one. */
+function isRivalRecovery(entry: Entry, state: SiteState): boolean {
+  const order = findRecoveryOrder(entry);
+  // A recovery with our own key stems from an interrupted takeover, which its repetition has replaced.
+  return order !== null && getRecoveryEpoch(order) >= state.epoch && entry.key !== state.key;
 }
 
 function getCheckpointName({ epoch, head }: SiteState): string {

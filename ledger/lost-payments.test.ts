@@ -55,7 +55,7 @@ it('lists a payment from beyond the end of the surviving chain, and counts a rep
   const later = append(append(append(abandoned, 'old', [decide('a')]), 'old', [decide('b')]), 'old', [
     decide('c'),
   ]);
-  const lines = describeCheckedReceipts(await check(SURVIVING_CHAIN, [lastKept, later, later]));
+  const lines = describeCheckedReceipts((await check(SURVIVING_CHAIN, [lastKept, later, later])) ?? []);
   expect(lines).toEqual([
     expect.stringMatching(
       /^lost: north\.\d+\.c, 10 centavos from ana to bia, settled at .* in entry 6 of north$/,
@@ -72,14 +72,22 @@ it('warns that a lost payment can still settle before its deadline', async () =>
 });
 
 it('does not guess about a receipt from before the given entries, or from after the export', async () => {
-  expect(await checkNames([newest], [abandoned])).toMatchObject({ lost: 'unknown' });
+  const farAhead = { ...abandoned, sequence: newest.sequence };
+  expect(await checkNames([recovery, newest], [first, farAhead])).toMatchObject({
+    early: 'unknown',
+    lost: 'unknown',
+  });
   expect(await checkNames(SURVIVING_CHAIN, [append(newest, 'new', [decide('next')])])).toEqual({
     next: 'unknown',
   });
 });
 
+it('gives no result for entries that contain no takeover', async () => {
+  expect(await check([newest], [abandoned])).toBeNull();
+});
+
 async function checkNames(entries: readonly Entry[], receiptEntries: readonly Entry[], exportTime?: number) {
-  const receipts = await check(entries, receiptEntries, exportTime);
+  const receipts = (await check(entries, receiptEntries, exportTime)) ?? [];
   return Object.fromEntries(receipts.map(({ decision, status }) => [decision.id.split('.')[2], status]));
 }
 

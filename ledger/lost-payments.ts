@@ -11,7 +11,15 @@
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { BranchFilter } from './branches.ts';
-import { isSameTransfer, parseDeadlineMs, sum, type Decision, type Entry } from './core/schema.ts';
+import {
+  isRecoveryEntry,
+  isSameTransfer,
+  MAX_DEADLINE_AHEAD_MS,
+  parseDeadlineMs,
+  sum,
+  type Decision,
+  type Entry,
+} from './core/schema.ts';
 import { tryParseJson, type ChainHead, type LedgerSigner, type ProvenDecision } from './signer.ts';
 
 /** The surviving chain of one site. */
@@ -43,6 +51,9 @@ export interface CheckedReceipt extends ProvenDecision {
 interface ChainEnd {
   readonly firstEntry: Entry;
   lastEntry: Entry;
+  hasRecovery: boolean;
+  /** The keys with which the entries are signed. */
+  readonly keys: Set<string>;
   readonly receiptEntryHashes: Set<string>;
   readonly decisionsById: Map<string, Decision>;
 }
@@ -54,21 +65,22 @@ const DECISION_DELAY_MS = 5_000;
  * Determines the status of each receipt of the chain's site. Other receipts are ignored, and so are repetitions. The
  * function regularly yields to the event loop, because the calling process may be serving payments.
  *
+ * @returns Null if the given part of the chain contains no takeover, and so cannot show what one has lost.
  * @throws If the lines do not contain the chain's last entry.
  */
 export async function checkReceipts(
   signer: LedgerSigner,
   chain: SurvivingChain,
   allReceipts: readonly ProvenDecision[],
-): Promise<readonly CheckedReceipt[]> {
+): Promise<readonly CheckedReceipt[] | null> {
   const siteReceipts = allReceipts.filter(({ site }) => site === chain.head.site);
   const receiptsByOutcome = new Map(
     siteReceipts.map((receipt) => [JSON.stringify(receipt.decision), receipt]),
   );
   const receipts = [...receiptsByOutcome.values()].toSorted((a, b) => a.sequence - b.sequence);
-  if (receipts.length === 0) return [];
 
   const chainEnd = await readChainEnd(signer, chain, receipts);
+  if (!chainEnd.hasRecovery) return null;
   return receipts.map((receipt) => ({ ...receipt, status: determineStatus(receipt, chainEnd, chain.head) }));
 }
 
@@ -135,10 +147,14 @@ async function readChainEnd(
       chainEnd = {
         firstEntry: entry,
         lastEntry: entry,
+        hasRecovery: false,
+        keys: new Set(),
         receiptEntryHashes: new Set(),
         decisionsById: new Map(),
       };
     chainEnd.lastEntry = entry;
+    chainEnd.hasRecovery ||= isRecoveryEntry(entry);
+    chainEnd.keys.add(entry.key);
 
     if (wantedHashes.has(entry.hash)) chainEnd.receiptEntryHashes.add(entry.hash);
     for (const operation of entry.operations) {
@@ -163,7 +179,13 @@ function determineStatus(receipt: ProvenDecision, chainEnd: ChainEnd, head: Chai
   const isNewerThanExport = receipt.sequence > lastEntry.sequence && receipt.key === lastEntry.key;
   if (isNewerThanExport) return 'unknown';
 
+  // A retry may have settled the payment anywhere after the takeover that has abandoned the receipt's entry.
   const { decision } = receipt;
+  const earliestRetryAt = parseDeadlineMs(decision.id) - MAX_DEADLINE_AHEAD_MS;
+  const coversAllRetries =
+    chainEnd.keys.has(receipt.key) || firstEntry.sequence === 1 || firstEntry.time < earliestRetryAt;
+  if (!coversAllRetries) return 'unknown';
+
   const survivingDecision = decisionsById.get(decision.id);
   const hasSettled = survivingDecision?.outcome === 'settled' && isSameTransfer(survivingDecision, decision);
   if (decision.outcome !== 'settled') return hasSettled ? 'settled-after-rejection' : 'kept';

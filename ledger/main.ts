@@ -13,7 +13,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { program, type Command } from 'commander';
+import { Option, program, type Command } from 'commander';
 import { z } from 'zod';
 import { printAudit, printLostPayments, printOutcomes, printReceipts } from './commands/offline-checks.ts';
 import {
@@ -28,6 +28,7 @@ import { ConfigDirectory, generatePrivateKey } from './config-directory.ts';
 import { fetchIdentity, toWitnessFields, type NodeIdentity } from './node-clients.ts';
 import { LedgerSigner, derivePublicKey } from './signer.ts';
 import { SiteClient } from './site-client.ts';
+import { IGNORABLE_PRECONDITIONS } from './takeover-plan.ts';
 
 /** How often `init` tries to reach a node. Docker Compose starts `init` and the nodes together, so `init` must wait. */
 const MAX_NODE_ATTEMPTS = 60;
@@ -48,6 +49,14 @@ interface OrderOptions extends CommonOptions {
   readonly number?: string;
   readonly key?: string;
   readonly witnesses?: readonly string[];
+}
+
+/** The fields from which a command builds its order. */
+interface SiteConfig {
+  readonly public_key: string;
+  readonly witnesses: readonly string[];
+  /** The site's current epoch, or undefined if the site has never been recovered. */
+  readonly epoch: number | undefined;
 }
 
 // Several commands share these flags. Each constant holds a flag and its help text.
@@ -124,14 +133,22 @@ addCommand(
   .option('--archives <directories...>', "surviving copies of the site's archive", [])
   .option(...RECEIPTS_FLAG, [])
   .option('--yes', 'declares the site lost, which cannot be undone; without it, the command only checks')
-  .option('--force', "continues although the site's witnesses are running, or another takeover has begun")
+  .addOption(
+    new Option(
+      '--ignore <preconditions...>',
+      'continues despite these; use it only as a refusal advises',
+    ).choices(IGNORABLE_PRECONDITIONS),
+  )
   .option('--no-serve', 'exits after the takeover; then start the processes with `serve --dir SITE_DIR`')
   .option(...HOST_FLAG)
   .option(...PORT_FLAG)
   .action(takeOverSite);
 
 addCommand('lost', 'lists the settled payments that a takeover has lost')
-  .argument('<sources...>', "the site's export file (from GET /export), and its archive directories")
+  .argument(
+    '<sources...>',
+    "the export file (from GET /export) and the archive directory of the site's new process",
+  )
   .requiredOption(...RECEIPTS_FLAG)
   .action(printLostPayments);
 
@@ -162,7 +179,7 @@ addOrderCommand(
   .requiredOption(...WITNESSES_FLAG)
   .option(...TOKEN_FILE_FLAG)
   .action((name: string, options: OrderOptions) =>
-    sendOrder(options, (siteConfig) => ({ type: 'add-site', name, ...siteConfig })),
+    sendOrder(options, ({ epoch: _epoch, ...siteConfig }) => ({ type: 'add-site', name, ...siteConfig })),
   );
 
 // A node's *incarnation* is an id that changes whenever the node loses data. `configure` leaves out the incarnations on
@@ -172,7 +189,12 @@ addOrderCommand('configure', 'replaces the key or the witnesses of the site')
   .option(...WITNESSES_FLAG)
   .option(...TOKEN_FILE_FLAG)
   .action((options: OrderOptions) =>
-    sendOrder(options, ({ public_key, witnesses }) => ({ type: 'configure', public_key, witnesses })),
+    sendOrder(options, ({ public_key, witnesses, epoch }) => ({
+      type: 'configure',
+      public_key,
+      witnesses,
+      epoch,
+    })),
   );
 
 addOrderCommand(
@@ -184,7 +206,10 @@ addOrderCommand(
   .requiredOption(...WITNESSES_FLAG)
   .option(...TOKEN_FILE_FLAG)
   .action((options: OrderOptions & { after: string }) =>
-    sendOrder(options, (siteConfig) => ({ type: 'recover', ...siteConfig, after: options.after })),
+    sendOrder(options, ({ epoch, ...siteConfig }) => {
+      const nextEpoch = epoch === undefined ? undefined : epoch + 1;
+      return { type: 'recover', ...siteConfig, after: options.after, epoch: nextEpoch };
+    }),
   );
 
 addCommand('receipt', 'checks a receipt')
@@ -312,7 +337,7 @@ function generateSiteKey({ dir }: CommonOptions): void {
  */
 async function sendOrder(
   options: OrderOptions,
-  createOrderFields: (siteConfig: Record<string, unknown>) => object,
+  createOrderFields: (siteConfig: SiteConfig) => object,
 ): Promise<void> {
   const directory = new ConfigDirectory(options.dir);
   const signer = directory.loadSigner();
@@ -328,7 +353,12 @@ async function sendOrder(
     ? await identifyWitnesses(options.witnesses, options, maxAttempts)
     : { witnesses: site.witnesses };
   const orderNumber = Number(options.number ?? site.orders + 1);
-  const orderFields = createOrderFields({ public_key: options.key ?? site.public_key, ...witnessFields });
+  const epoch = site.epoch === 0 ? undefined : site.epoch;
+  const orderFields = createOrderFields({
+    public_key: options.key ?? site.public_key,
+    ...witnessFields,
+    epoch,
+  });
   const signedOrder = signer.signOrder({ ...orderFields, site: site.name, number: orderNumber }, operatorKey);
 
   const isDone = await client.sendOrder(signedOrder);

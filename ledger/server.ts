@@ -18,7 +18,14 @@ import { formatEntryLine } from './archive.ts';
 import { computeAccounts, areBooksConsistent, computeAgeMs } from './core/balances.ts';
 import { parseDecision, type Book } from './core/book.ts';
 import { Draft } from './core/draft.ts';
-import { parseDeadlineMs, parseDecidingSite, isSameTransfer, SignedOrder, Transfer } from './core/schema.ts';
+import {
+  MAX_DEADLINE_AHEAD_MS,
+  parseDeadlineMs,
+  parseDecidingSite,
+  isSameTransfer,
+  SignedOrder,
+  Transfer,
+} from './core/schema.ts';
 import { MAX_PENDING_TRANSFERS, type Site } from './core/site.ts';
 import { getQuorumSize } from './core/state.ts';
 import type { ChainHead } from './signer.ts';
@@ -43,11 +50,6 @@ const HTTP_STATUS_BY_PROBLEM = {
   forked: 503,
 } as const;
 
-/**
- * How far in the future a transfer's deadline may be. The limit is needed because a site remembers each transfer id
- * until its deadline.
- */
-const MAX_DEADLINE_AHEAD_MS = 60_000;
 /** Each connection holds at most one waiting request, so this also limits the number of waiting requests. */
 const MAX_CONNECTIONS = 3_072;
 /** Above this number of connections that have not sent the token yet, the oldest such connection is closed. */
@@ -445,6 +447,7 @@ function describeSites({ site, signer, status }: Service) {
     name,
     ...state.head,
     orders: state.orders,
+    epoch: state.epoch,
     fences: state.fences ?? [],
     public_key: state.key,
     witnesses: state.witnesses,

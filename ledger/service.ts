@@ -20,9 +20,9 @@ import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
 import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from './chain-store.ts';
 import type { RetainedEntry, DecisionLocation } from './core/book.ts';
-import { parseEntryHeader, type Entry } from './core/schema.ts';
+import type { Entry } from './core/schema.ts';
 import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput, type SiteStatus } from './core/site.ts';
-import { getQuorumSize, isKeyFromRecovery, type SiteState } from './core/state.ts';
+import { getQuorumSize, type SiteState } from './core/state.ts';
 import type { ConfigDirectory } from './config-directory.ts';
 import type { LedgerSigner, Receipt, SignedStatement } from './signer.ts';
 import { getInclusionPath, buildMerkleTree, type MerkleTree } from './merkle.ts';
@@ -61,6 +61,7 @@ interface ChainReads {
 interface ArchivedCheckpoint {
   readonly state: SiteState;
   readonly statement: SignedStatement;
+  readonly lastEntry: RetainedEntry | undefined;
   /** This is true until this process has stored the checkpoint in the lattice. */
   isNew: boolean;
 }
@@ -107,8 +108,6 @@ export class Service {
   #latestCheckpoint: ArchivedCheckpoint | null = null;
   /** The sequence number of the entry at which the next scrub begins. A scrub compares our chain with the lattice. */
   #nextScrubSequence = 0;
-  /** The last entry from before a recovery that this process has written again. */
-  #lastRenewedSequence = 0;
   /** An entry of our chain that has been found missing in the lattice since the chain last advanced, or null. */
   #missingSequence: number | null = null;
   /** The message of the last error from the lattice since the status was last logged. */
@@ -170,9 +169,11 @@ export class Service {
     await Promise.all([
       repeatForever(TICK_INTERVAL_MS, () => this.#tick()),
       repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#maintainChain().catch(this.#handleLatticeError)),
-      repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#archiver.catchUp().catch(this.#handleLatticeError)),
+      repeatForever(MAINTENANCE_INTERVAL_MS, () =>
+        this.#catchUpWithBacklog().catch(this.#handleLatticeError),
+      ),
       repeatForever(ARCHIVE_IMPORT_INTERVAL_MS, () =>
-        this.#importArchivesIfLost().catch(this.#handleLatticeError),
+        this.#importArchivesIfStuck().catch(this.#handleLatticeError),
       ),
     ]);
   }
@@ -214,13 +215,22 @@ export class Service {
     const checkpoint = this.#latestCheckpoint;
     if (checkpoint === null) return true;
 
-    const { state, statement, isNew } = checkpoint;
+    const { state, statement, lastEntry, isNew } = checkpoint;
+    // No process could load the checkpoint while its last entry is only in the witnesses' registers.
+    const isRetained = lastEntry !== undefined && this.site.book?.entries.includes(lastEntry) === true;
+    if (isNew && isRetained) await this.#chainStore.publish(lastEntry, getQuorumSize(state.witnesses.length));
+
     const result = await this.#chainStore.ensureCheckpointStored(state, statement, isNew);
     if (result === 'behind') return false;
 
     checkpoint.isNew = false;
     if (result === 'repaired') this.#reportRepair('checkpoint', state.head.sequence);
     return true;
+  }
+
+  /** While the process is on hold, it decides no payment and exchanges no money. */
+  setOnHold(isOnHold: boolean): void {
+    this.#step({ type: 'hold', isOnHold });
   }
 
   /** Passes transfers or an operator's order to the site, and then waits as `waitUntil` does. */
@@ -418,27 +428,34 @@ export class Service {
   }
 
   /**
-   * Prepares the recovery of a lost site by copying missing entries from the archive into the lattice. The site counts
-   * as lost if this process has not finished starting, and too few witnesses can vote.
+   * Copies missing entries from the archive into the lattice, if this process cannot finish starting. Either an entry
+   * is missing, or too few witnesses can vote, and the operator may be about to recover the site.
    */
-  async #importArchivesIfLost(): Promise<void> {
+  async #importArchivesIfStuck(): Promise<void> {
     const { book, hasStarted, isFenced, proposer } = this.site;
     // The archive of a fenced process may hold entries that a takeover has abandoned.
     if (book === undefined || hasStarted || isFenced) return;
 
     const hasQuorum = proposer.voterCount >= getQuorumSize(book.state.witnesses.length);
-    if (!hasQuorum) await this.importArchives();
+    if (!hasQuorum || this.#missingSequence !== null) await this.importArchives();
+  }
+
+  async #catchUpWithBacklog(): Promise<void> {
+    // The backlog belongs to the processes that have taken over from a fenced process.
+    if (!this.site.isFenced) await this.#archiver.catchUp();
   }
 
   /** Archives the entries up to a checkpoint, and then signs the checkpoint. `#maintainChain` stores it later. */
   async #archiveCheckpoint({ snapshot, segments }: CheckpointEffect): Promise<void> {
+    if (this.site.isFenced) return;
+
     const { state } = snapshot;
     const minCopies = getQuorumSize(state.witnesses.length);
     await this.#retryUntilSuccess(MAINTENANCE_INTERVAL_MS, () => this.#archiver.store(segments, minCopies));
     if (!this.hasKey(state.key)) return;
 
     const statement = this.signStatement('checkpoint', JSON.stringify(snapshot), state);
-    this.#latestCheckpoint = { state, statement, isNew: true };
+    this.#latestCheckpoint = { state, statement, lastEntry: segments.at(-1)?.at(-1), isNew: true };
   }
 
   /**
@@ -468,25 +485,6 @@ export class Service {
     for (const entry of entriesToRepair) {
       await this.#chainStore.publish(entry, getQuorumSize(book.state.witnesses.length));
       this.#reportRepair('entry', entry.sequence);
-    }
-
-    await this.#renewInheritedEntries(page, book.state);
-  }
-
-  /**
-   * Writes the entries from before a recovery once more. The lost site may still be running, and may be removing those
-   * entries from its nodes. If its nodes return, a concurrent write survives that removal.
-   */
-  async #renewInheritedEntries(page: readonly RetainedEntry[], state: SiteState): Promise<void> {
-    if (!isKeyFromRecovery(state)) return;
-
-    for (const entry of page) {
-      const isInherited = parseEntryHeader(entry.sealed).key !== state.key;
-      const isStillRetained = this.site.book?.entries.includes(entry) === true;
-      if (!isInherited || !isStillRetained || entry.sequence <= this.#lastRenewedSequence) continue;
-
-      await this.#chainStore.publish(entry, getQuorumSize(state.witnesses.length));
-      this.#lastRenewedSequence = entry.sequence;
     }
   }
 

@@ -15,6 +15,7 @@ import type { BookSnapshot } from './core/book.ts';
 import {
   Decision,
   Genesis,
+  getNamedEpoch,
   EntryHeader,
   parseDecidingSite,
   Operation,
@@ -192,10 +193,10 @@ export class LedgerSigner {
       this.#isSignedBySite('checkpoint', statement, knownState.site),
     );
 
-    const generations = checkpoints.map(({ authority }) => getKeyGeneration(authority));
-    const newestGeneration = Math.max(getKeyGeneration(knownState.authority), ...generations);
+    const authorities = [knownState.authority, ...checkpoints.map(({ authority }) => authority ?? null)];
+    const newestAuthority = authorities.toSorted(compareKeyAges).at(-1);
     const checkpoint = checkpoints.findLast(
-      ({ authority }) => getKeyGeneration(authority) === newestGeneration,
+      ({ authority }) => compareKeyAges(authority, newestAuthority) === 0,
     );
     return checkpoint === undefined ? null : (JSON.parse(checkpoint.payload) as BookSnapshot);
   }
@@ -227,6 +228,12 @@ export class LedgerSigner {
   #toSignedBytes(kind: SignatureKind, text: string): Buffer {
     return Buffer.from(`aethel/ledger/v2/${kind}\n${this.genesisHash}\n${text}`);
   }
+}
+
+/** Sorts the orders that have assigned a site's keys, oldest first. A missing order stands for the site's first key. */
+function compareKeyAges(a: SignedOrder | null | undefined, b: SignedOrder | null | undefined): number {
+  const epochDifference = getNamedEpoch(a?.order) - getNamedEpoch(b?.order);
+  return epochDifference === 0 ? getKeyGeneration(a) - getKeyGeneration(b) : epochDifference;
 }
 
 /**

@@ -11,6 +11,8 @@ const SiteDescription = z.object({
   name: z.string(),
   /** The number of orders that the site has carried out. */
   orders: z.int(),
+  /** This number grows with each recovery of the site. Release 2.0 does not send it. */
+  epoch: z.int().default(0),
   public_key: z.string(),
   witnesses: z.array(z.string()),
   /** The other sites that the operator has declared lost. Release 2.0 does not send this field. */

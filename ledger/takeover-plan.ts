@@ -6,9 +6,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'winston';
+import { hasArchiveFiles } from './archive.ts';
+import { readArchivedContinuation } from './branches.ts';
 import { ChainStore } from './chain-store.ts';
 import type { ConfigDirectory } from './config-directory.ts';
-import type { Fence } from './core/schema.ts';
+import { MAX_WITNESSES, MIN_WITNESSES, type Fence } from './core/schema.ts';
 import { findFence, getQuorumSize, type SiteState } from './core/state.ts';
 import { fetchIdentity, fetchLivePeerIds, NodeClients } from './node-clients.ts';
 import type { NodeIdentity, NodeClientsOptions } from './node-clients.ts';
@@ -25,13 +27,23 @@ export interface TakeoverDependencies {
   readonly logger: Logger;
 }
 
+/**
+ * The findings that the operator may overrule:
+ *
+ * - `running-witnesses`: Most of the site's witnesses are in contact with the other nodes.
+ * - `other-takeover`: A takeover with another key has begun.
+ * - `later-checkpoint`: The nodes know of later entries, but no source has all of them.
+ */
+export const IGNORABLE_PRECONDITIONS = ['running-witnesses', 'other-takeover', 'later-checkpoint'] as const;
+
 export interface TakeoverOptions {
   /** The name of the lost site. */
   readonly site: string;
   /** The nodes that become the site's witnesses. */
   readonly nodes: Required<NodeClientsOptions>;
-  /** Whether to continue although the site seems alive, or although another takeover is under way. */
-  readonly isForced: boolean;
+  /** Directories with what is left of the lost site's archive. */
+  readonly survivingArchives: readonly string[];
+  readonly ignoredPreconditions: readonly (typeof IGNORABLE_PRECONDITIONS)[number][];
 }
 
 export type TakeoverPlan =
@@ -41,6 +53,10 @@ export type TakeoverPlan =
       readonly type: 'needed';
       /** The lost site, as far as the nodes have its chain. */
       readonly state: SiteState;
+      /** The number of the newest entry that the nodes or the archives have. */
+      readonly newestSequence: number;
+      /** The last epoch to fence off. It covers the epoch that an abandoned takeover may have begun. */
+      readonly lostEpoch: number;
       readonly newWitnesses: readonly NodeIdentity[];
       /** One serving process of each other site. */
       readonly otherSites: readonly OtherSite[];
@@ -53,7 +69,6 @@ export interface OtherSite {
 
 /** No site has this name. A process with it follows the chains of all sites, and never votes or writes. */
 const OBSERVER_NAME = '-';
-const WITNESS_COUNT = { min: 3, max: 7 };
 /** Right after a failure, the nodes have not noticed it yet, and the other sites may be paused for a moment. */
 const PRECONDITION_PATIENCE_MS = 5_000;
 const PRECONDITION_RETRY_DELAY_MS = 250;
@@ -91,35 +106,70 @@ export async function planTakeover(
   const newWitnesses = lookups.flatMap((lookup) => (lookup.status === 'fulfilled' ? [lookup.value] : []));
   checkNewWitnesses(newWitnesses);
 
+  const newestSequence = findNewestArchivedSequence(signer, options.survivingArchives, state);
+
   const chainStore = new ChainStore(signer, nodes, state.site);
   await Promise.all(nodes.clients.map((client) => chainStore.checkWriteAccess(client)));
 
   // Once the site is fenced off, it cannot pay again even if its nodes return. The takeover must then be completed.
   const isFenced = fences.length > 0 || (await chainStore.hasClosedRegister(state));
-  if (!isFenced && !options.isForced) await retryBriefly(() => checkWitnessesAreLost(state, options));
+  const mayBeRunning = isFenced || options.ignoredPreconditions.includes('running-witnesses');
+  if (!mayBeRunning) await retryBriefly(() => checkWitnessesAreLost(state, options));
 
   const otherSiteNames = states.map(({ site }) => site).filter((name) => name !== state.site);
   const otherSites = await retryBriefly(() => findOtherSites(dependencies, otherSiteNames));
-  for (const { report } of otherSites) checkNoOtherTakeover(findFence(report, state), successorKey, options);
-  return { type: 'needed', state, newWitnesses, otherSites };
+  const recordedFences = otherSites.flatMap(({ report }) => findFence(report, state) ?? []);
+  const lostEpoch = chooseLostEpoch(state, recordedFences, successorKey, options);
+  return { type: 'needed', state, newestSequence, lostEpoch, newWitnesses, otherSites };
 }
 
 /**
- * Two takeovers of one site could both succeed on different witnesses, and would then both spend the site's money.
+ * Another takeover may have recovered the site on nodes that are out of reach now. Its epoch must then be fenced off
+ * too, or both successors could spend the site's money.
  *
- * @param fence The order with which another site has already fenced off the lost site, if there is one.
- * @throws If that order names a different successor.
+ * @throws If another takeover has begun, unless the operator has chosen to ignore it.
  */
-export function checkNoOtherTakeover(
-  fence: Fence | undefined,
+function chooseLostEpoch(
+  state: SiteState,
+  fences: readonly Fence[],
   successorKey: string | null,
-  { site, isForced }: TakeoverOptions,
-): void {
-  if (fence === undefined || fence.successor_key === successorKey || isForced) return;
-  throw new Error(
-    `Another takeover of ${site} has begun, with the key ${fence.successor_key}. Repeat that command with its ` +
-      '--site-dir. If that directory is lost too, and that command has ended, add --force.',
-  );
+  { ignoredPreconditions }: TakeoverOptions,
+): number {
+  const ownFences = fences.filter((fence) => fence.successor_key === successorKey);
+  const ownEpoch = Math.max(state.epoch, ...ownFences.map((fence) => fence.lost_epoch));
+  const rivalFences = fences.filter((fence) => !ownFences.includes(fence) && fence.lost_epoch >= ownEpoch);
+
+  const [rivalFence] = rivalFences;
+  if (rivalFence !== undefined && !ignoredPreconditions.includes('other-takeover'))
+    throw new Error(
+      `Another takeover of ${state.site} has begun, with the key ${rivalFence.successor_key}. Repeat that ` +
+        'command with its --site-dir. If that successor is lost too, add `--ignore other-takeover`. ' +
+        'Its payments may then be lost.',
+    );
+  return Math.max(ownEpoch, ...rivalFences.map((fence) => fence.lost_epoch + 1));
+}
+
+/**
+ * Returns the number of the last archived entry that continues the chain, or that of the chain's head.
+ *
+ * @throws If a directory is not an archive of the site, or has a damaged file.
+ */
+function findNewestArchivedSequence(
+  signer: LedgerSigner,
+  archives: readonly string[],
+  { site, head }: SiteState,
+): number {
+  const wrongDirectory = archives.find((directory) => !hasArchiveFiles(directory, site));
+  if (wrongDirectory !== undefined)
+    throw new Error(
+      `${wrongDirectory} has no file named ${site}-….jsonl.gz, so it is not an archive of ${site}. ` +
+        'Name the directory that contains those files, or leave it out of --archives.',
+    );
+
+  let newestSequence = head.sequence;
+  const position = { site, sequence: head.sequence + 1, previous: head.hash };
+  for (const entry of readArchivedContinuation(signer, archives, position)) newestSequence = entry.sequence;
+  return newestSequence;
 }
 
 async function readSiteStates(
@@ -148,9 +198,10 @@ function checkNewWitnesses(witnesses: readonly NodeIdentity[]): void {
   if (distinctCount < witnesses.length)
     throw new Error('Two URLs in --nodes lead to the same node. Name each node once.');
 
-  const { min, max } = WITNESS_COUNT;
-  if (distinctCount < min || distinctCount > max)
-    throw new Error(`A site needs ${min} to ${max} witnesses, but --nodes names ${distinctCount}.`);
+  if (distinctCount < MIN_WITNESSES || distinctCount > MAX_WITNESSES)
+    throw new Error(
+      `A site needs ${MIN_WITNESSES} to ${MAX_WITNESSES} witnesses, but --nodes names ${distinctCount}.`,
+    );
 }
 
 /** Guards against naming the wrong site. A site whose witnesses are in contact with the other nodes is not lost. */
@@ -167,7 +218,8 @@ async function checkWitnessesAreLost(
 
   throw new Error(
     `The site ${site} does not seem to be lost: ${liveCount} of its ${witnesses.length} witness nodes are running. ` +
-      'Check --site. If only its processes have failed, start them again. If their key is lost as well, add --force.',
+      'Check --site. If only its processes have failed, start them again. If their key is lost too, add ' +
+      '`--ignore running-witnesses`.',
   );
 }
 

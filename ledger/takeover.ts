@@ -7,7 +7,8 @@
  *    other sites stop exchanging money with it.
  * 3. Collect the newest entries of its chain from the nodes, from the witnesses' votes and from the archives.
  * 4. Continue the chain with the order `recover`, which names the new key and the new witnesses.
- * 5. Store a checkpoint, which overrides any checkpoint that the lost site may still write.
+ * 5. Archive the inherited entries, and store a checkpoint, which overrides any checkpoint that the lost site may still
+ * write.
  *
  * Each step first looks at what is already done, so the command may be interrupted and repeated at any point.
  */
@@ -18,7 +19,6 @@ import { ChainStore, getCheckpointEpoch, hasNewerCheckpoint } from './chain-stor
 import { findFence, getQuorumSize, hasAllExchangesOfPeer, type SiteState } from './core/state.ts';
 import { NodeClients, toWitnessFields } from './node-clients.ts';
 import { Service } from './service.ts';
-import { checkNoOtherTakeover } from './takeover-plan.ts';
 import type { OtherSite, TakeoverDependencies, TakeoverOptions, TakeoverPlan } from './takeover-plan.ts';
 
 type NeededTakeover = Extract<TakeoverPlan, { type: 'needed' }>;
@@ -34,13 +34,12 @@ interface Options extends TakeoverOptions {
   readonly token: string;
   /** The content of the file `genesis.json`, for the successor's directory. */
   readonly genesisJson: string;
-  /** Directories with what is left of the lost site's archive. */
-  readonly survivingArchives: readonly string[];
 }
 
 /** A step fails if the chain has not advanced for this long. A long chain may take any time while it advances. */
 const STALL_TIMEOUT_MS = 20_000;
 const RETRY_DELAY_MS = 50;
+const REPEAT_ADVICE = 'The takeover is not complete. Repeat the command to continue it.';
 /** The order `recover` is signed anew after this time, because more entries of the lost site may have arrived. */
 const RECOVERY_ATTEMPT_MS = 2_000;
 
@@ -72,10 +71,14 @@ export class Takeover {
    */
   async run(plan: TakeoverPlan): Promise<void> {
     const { siteDirectory } = this.#dependencies;
+    // Until the checkpoint is stored, a repetition of the command may have to replace the recovery entry. No payment
+    // and no exchange may build on that entry before then.
+    this.service.setOnHold(true);
+
     if (plan.type === 'needed') {
       const successorKey = siteDirectory.prepareSuccessor(this.#options);
       await this.#closeRegisters(plan);
-      for (const otherSite of plan.otherSites) await this.#fenceAtSite(otherSite, plan.state, successorKey);
+      for (const otherSite of plan.otherSites) await this.#fenceAtSite(otherSite, plan, successorKey);
 
       void this.service.run();
       await this.#repeatUntilDone(() => this.#tryToRecover(plan, successorKey));
@@ -85,6 +88,7 @@ export class Takeover {
 
     await this.#repeatUntilDone(() => this.#tryToStoreCheckpoint());
     siteDirectory.markUsedBySite();
+    this.service.setOnHold(false);
   }
 
   async #closeRegisters({ state, newWitnesses }: NeededTakeover): Promise<void> {
@@ -105,21 +109,24 @@ export class Takeover {
 
   async #fenceAtSite(
     { client, report }: OtherSite,
-    lostState: SiteState,
+    { state: lostState, lostEpoch }: NeededTakeover,
     successorKey: string,
   ): Promise<void> {
     const { signer, operatorKey, reportProgress } = this.#dependencies;
     const existingFence = findFence(report, lostState);
-    checkNoOtherTakeover(existingFence, successorKey, this.#options);
+    const isFenced = existingFence?.successor_key === successorKey && existingFence.lost_epoch === lostEpoch;
 
-    if (existingFence?.successor_key !== successorKey) {
+    if (!isFenced) {
       // The site refuses this number if it has carried out another order since its report, such as a rival's fence.
       const address = { site: report.name, number: report.orders + 1 };
-      const fence = { lost_site: lostState.site, lost_epoch: lostState.epoch, successor_key: successorKey };
+      const fence = { lost_site: lostState.site, lost_epoch: lostEpoch, successor_key: successorKey };
       const isDone = await client.sendOrder(
         signer.signOrder({ type: 'fence', ...address, ...fence }, operatorKey),
       );
-      if (!isDone) throw new Error(`${client.url} did not confirm that ${lostState.site} is fenced off.`);
+      if (!isDone)
+        throw new Error(
+          `${client.url} did not confirm that ${lostState.site} is fenced off. ${REPEAT_ADVICE}`,
+        );
     }
     reportProgress(`${report.name} exchanges no more money with the lost ${lostState.site}.`);
   }
@@ -134,7 +141,7 @@ export class Takeover {
     const state = service.site.book?.state;
     if (state === undefined) return `the nodes lack the order that has added the site ${this.#options.site}`;
     if (isRecovered()) return null;
-    if (state.epoch > plan.state.epoch)
+    if (state.epoch > plan.lostEpoch)
       throw new Error(
         `Somebody else has recovered ${state.site} in the meantime, with the key ${state.key}.`,
       );
@@ -151,6 +158,7 @@ export class Takeover {
       public_key: successorKey,
       ...toWitnessFields(plan.newWitnesses),
       after: state.head.hash,
+      epoch: plan.lostEpoch + 1,
     };
     const order = signer.signOrder(orderFields, operatorKey);
     await service.submit({ type: 'order', order }, RECOVERY_ATTEMPT_MS, isRecovered);
@@ -171,8 +179,13 @@ export class Takeover {
     const pages = await Promise.all(
       this.#nodes.clients.map((client) => this.#chainStore.readPage(client, site, head.sequence + 1)),
     );
-    if (pages.some((page) => hasNewerCheckpoint(state, page)))
-      return `the nodes have a later checkpoint of ${site}, but lack entries before it. Add a newer copy as --archives`;
+    const hasLaterCheckpoint = pages.some((page) => hasNewerCheckpoint(state, page));
+    if (hasLaterCheckpoint && !this.#options.ignoredPreconditions.includes('later-checkpoint'))
+      return (
+        `the nodes know of a later checkpoint of ${site}, but lack entries before it. ` +
+        'Add a newer copy as --archives. ' +
+        `To give up everything after entry ${head.sequence}, add \`--ignore later-checkpoint\``
+      );
 
     const hasNextEntry = pages.some(({ entries }) =>
       entries.some((entry) => entry.previous === head.hash && entry.key === state.key),
@@ -190,10 +203,10 @@ export class Takeover {
    * Checks that the other sites have used no entry after this state. A site that has carried out the fence uses no
    * further entry, so the result stays true.
    */
-  #findMissingExchanges({ otherSites }: NeededTakeover, state: SiteState): string | null {
+  #findMissingExchanges({ otherSites, lostEpoch }: NeededTakeover, state: SiteState): string | null {
     for (const { report } of otherSites) {
       const otherState = this.service.site.books.get(report.name)?.state;
-      if (otherState === undefined || findFence(otherState, state) === undefined)
+      if (otherState === undefined || findFence(otherState, { ...state, epoch: lostEpoch }) === undefined)
         return `the latest entries of ${report.name} have not reached --nodes. Check that all nodes are connected`;
 
       if (!hasAllExchangesOfPeer(state, otherState))
@@ -239,7 +252,7 @@ export class Takeover {
 
       if (performance.now() - advancedAt > STALL_TIMEOUT_MS)
         throw new Error(
-          `The takeover cannot continue after entry ${sequence}: ${obstacle.replace(/\.$/, '')}.`,
+          `The takeover cannot continue after entry ${sequence}: ${obstacle.replace(/\.$/, '')}.\n${REPEAT_ADVICE}`,
         );
       await sleep(RETRY_DELAY_MS);
     }

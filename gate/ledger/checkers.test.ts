@@ -265,6 +265,11 @@ describe('a takeover of the north', () => {
   it.each<[string, string, Drill]>([
     ['a lost payment that is not listed', 'money-kept', { listed: [] }],
     ['a kept payment that is listed', 'money-kept', { listed: [lost, FIRST] }],
+    [
+      'a rejected payment that the new site has settled, and that is not listed',
+      'money-kept',
+      { abandoned: [lost, { ...resumed, outcome: 'no-funds', responder: 'north-1' }], listed: [lost] },
+    ],
     ['a payment that is listed twice', 'money-kept', { listed: [lost, lost] }],
     ['an abandoned entry that the south had read', 'money-kept', { newestKnownEntry: 24_100 }],
     ['an abandoned payment from long before the loss', 'money-kept', { lostAt: 28_000 }],

@@ -12,16 +12,18 @@ export interface DrillResult {
   readonly site: string;
   /** When the loss of the site began. */
   readonly lostAt: number;
-  /** When the operator last started the command `take-over`. */
+  /** When the operator first started the command `take-over`. */
   readonly commandedAt: number | null;
   /** How often the command was started. It is repeated if the drill interrupts it. */
   readonly commandCount: number;
-  /** The time from the operator's command to the first payment that the new site has settled. */
+  /** The time from that start to the first payment that the new site has settled. It includes any repetition. */
   readonly recoveryMs: number | null;
   /** The time from the loss to that payment. It includes the time that the operator took to decide. */
   readonly outageMs: number | null;
   /** The settled payments that the ledger last listed as lost, given all receipts of the payers. */
   readonly lostPayments: readonly LostPayment[] | null;
+  /** The payments that the old site had rejected, and that the ledger lists as settled by the new site. */
+  readonly reversedIds: readonly string[];
   /** When the old site, which had kept running, could reach the other nodes again. */
   readonly returnedAt: number | null;
   /** When all processes of the old site had stopped, and the reason that they gave. */
@@ -46,8 +48,13 @@ export class DrillTracker {
     if (LEDGER_EVENTS.drill.is(op)) {
       const { value, time } = op;
       if (value.step === 'commanded')
-        this.result = { ...result, commandedAt: time, commandCount: result.commandCount + 1 };
-      if (value.step === 'listed') this.result = { ...result, lostPayments: value.lostPayments };
+        this.result = {
+          ...result,
+          commandedAt: result.commandedAt ?? time,
+          commandCount: result.commandCount + 1,
+        };
+      if (value.step === 'listed')
+        this.result = { ...result, lostPayments: value.lostPayments, reversedIds: value.reversedIds ?? [] };
       if (value.step === 'returned') this.result = { ...result, returnedAt: time };
       if (value.step === 'stopped')
         this.result = { ...result, oldSiteStop: { at: time, reason: value.reason } };
@@ -87,6 +94,7 @@ function createResult(site: string, lostAt: number): DrillResult {
     recoveryMs: null,
     outageMs: null,
     lostPayments: null,
+    reversedIds: [],
     returnedAt: null,
     oldSiteStop: null,
   };

@@ -6,7 +6,7 @@
  * ./layout.ts defines where they run.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { makeScratchDirectory, NodeStartError, removeLabDirectory, TcpProxy } from 'aethel-chaos/plugin';
@@ -120,7 +120,6 @@ export class Ledger {
   backUpArchive(site: string): void {
     const archive = path.join(this.directory, site, 'archive');
     const backup = this.#getArchiveBackup(site);
-    mkdirSync(backup, { recursive: true });
     // A file with the extension `.part` is still being written, and is about to be renamed.
     if (existsSync(archive))
       cpSync(archive, backup, { recursive: true, filter: (file) => !file.endsWith('.part') });
@@ -142,11 +141,14 @@ export class Ledger {
       throw new RangeError(`the ledger has no site named ${site}`);
 
     const newDirectory = this.#getSuccessorDirectory(site);
+    const backup = this.#getArchiveBackup(site);
+    mkdirSync(backup, { recursive: true });
     const otherSiteUrls = this.processes.filter((other) => other.site !== site).map(({ url }) => url);
     const takeoverArgs = [
       ['take-over', '--yes', '--dir', path.join(this.directory, 'operator'), '--site-dir', newDirectory],
       ['--other-sites', ...otherSiteUrls],
-      ['--archives', this.#getArchiveBackup(site)],
+      // A young site has no archive yet, and the command refuses an empty directory.
+      readdirSync(backup).length === 0 ? [] : ['--archives', backup],
     ].flat();
     return [
       await this.#createProcess(first, witnessNames, takeoverArgs),

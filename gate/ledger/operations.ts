@@ -99,6 +99,8 @@ const DrillEvent = z.discriminatedUnion('step', [
   z.strictObject({
     step: z.literal('listed'),
     lostPayments: z.array(LostPayment).max(MAX_LOST_PAYMENTS).readonly(),
+    /** The ids that the old site had rejected, and that the ledger lists as settled by the new site. */
+    reversedIds: createListSchema(ShortText).optional(),
   }),
 ]);
 

@@ -46,6 +46,7 @@ export type TakeoverStep = keyof typeof PROGRESS_PATTERNS;
 export const TAKEOVER_STEPS = Object.keys(PROGRESS_PATTERNS) as [TakeoverStep, ...TakeoverStep[]];
 
 const LOST_PAYMENT_PATTERN = /^lost: (\S+), (\d+) centavos/gm;
+const REVERSED_PAYMENT_PATTERN = /^reversed: (\S+),/gm;
 const LOST_TOTALS_PATTERN = /^\d+ of the \d+ settled payments in the receipts are lost, with \d+ centavos$/m;
 const FencedHealth = z.object({ status: z.literal('fenced'), reason: z.string() });
 
@@ -173,7 +174,8 @@ export class SiteLossDrill {
       id,
       amount: Number(amount),
     }));
-    this.#record({ step: 'listed', lostPayments });
+    const reversedIds = [...output.matchAll(REVERSED_PAYMENT_PATTERN)].map(([, id = '']) => id);
+    this.#record({ step: 'listed', lostPayments, reversedIds });
     return lostPayments;
   }
 

@@ -11,6 +11,7 @@ import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import type { FaultWindow } from '../fault-windows.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
 import { describeDrill, DrillTracker, type DrillResult } from './drill-tracker.ts';
+import type { LostPayment, Payment } from './operations.ts';
 import { createPaymentViolation, formatTransferContent, PaymentHistory } from './payment-history.ts';
 
 /** Payments should resume this soon after the operator's command. */
@@ -89,25 +90,39 @@ function findListErrors(payments: PaymentHistory, drill: DrillResult): readonly 
   const survivingPayments = new Set(
     settledRecords.map((record) => `${record.id} ${formatTransferContent(record)}`),
   );
-  const missingPayments = payments.abandonedPayments.filter(
-    (payment) =>
-      payment.outcome === 'settled' &&
-      !survivingPayments.has(`${payment.id} ${formatTransferContent(payment)}`),
+  const hasSurvived = (payment: Payment): boolean =>
+    survivingPayments.has(`${payment.id} ${formatTransferContent(payment)}`);
+  const { settled = [], rejected = [] } = Object.groupBy(payments.abandonedPayments, ({ outcome }) =>
+    outcome === 'settled' ? 'settled' : 'rejected',
   );
 
-  const formatLoss = ({ id, amount }: { id: string; amount: number }): string => `${id} (${amount} centavos)`;
-  const missing = new Set(missingPayments.map(formatLoss));
-  const listed = (drill.lostPayments ?? []).map(formatLoss);
-  const listedOnce = new Set(listed);
-
+  const formatLoss = ({ id, amount }: LostPayment): string => `${id} (${amount} centavos)`;
+  const missingPayments = settled.filter((payment) => !hasSurvived(payment));
+  const reversedIds = rejected.filter(hasSurvived).map(({ id }) => id);
   const problems = [
-    ...[...missing]
-      .filter((loss) => !listedOnce.has(loss))
-      .map((loss) => `${loss} is lost, but the ledger does not list it`),
-    ...listed.filter((loss) => !missing.has(loss)).map((loss) => `${loss} is listed as lost, but is not`),
-    ...(listed.length > listedOnce.size ? ['the ledger lists a lost payment twice'] : []),
+    ...compareLists('lost', missingPayments.map(formatLoss), (drill.lostPayments ?? []).map(formatLoss)),
+    ...compareLists('settled after its rejection', reversedIds, drill.reversedIds),
   ];
   return problems.map((what) => ({ what, at: audit.time, node: `ledger-${drill.site}` }));
+}
+
+/** Describes each difference between the payments that have a property, and those that the ledger lists for it. */
+function compareLists(
+  property: string,
+  actual: readonly string[],
+  listed: readonly string[],
+): readonly string[] {
+  const actualSet = new Set(actual);
+  const listedSet = new Set(listed);
+  return [
+    ...[...actualSet]
+      .filter((item) => !listedSet.has(item))
+      .map((item) => `${item} is ${property}, but the ledger does not list it`),
+    ...listed
+      .filter((item) => !actualSet.has(item))
+      .map((item) => `${item} is listed as ${property}, but is not`),
+    ...(listed.length > listedSet.size ? [`the ledger lists a payment as ${property} twice`] : []),
+  ];
 }
 
 function checkTakeover(drill: DrillResult | null, payments: PaymentHistory, clock: UnstarvedClock): Finding {
@@ -120,10 +135,14 @@ function checkTakeover(drill: DrillResult | null, payments: PaymentHistory, cloc
   const numbers = { recoveryMs: Math.round(drill?.recoveryMs ?? 0), lost: drill?.lostPayments?.length ?? 0 };
 
   const isComplete = drill !== null && drill.recoveryMs !== null && drill.lostPayments !== null;
-  return requireCoverage(createFinding(violations, detail, numbers), [
-    isComplete,
-    'no site was taken over, or the run ended before its lost payments were listed',
-  ]);
+  return requireCoverage(
+    createFinding(violations, detail, numbers),
+    [isComplete, 'no site was taken over, or the run ended before its lost payments were listed'],
+    [
+      payments.abandonedPayments.some(({ outcome }) => outcome === 'settled'),
+      'the takeover abandoned no settled payment, so the list of lost payments was not tested',
+    ],
+  );
 }
 
 function findDelays(

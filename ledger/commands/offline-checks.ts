@@ -116,18 +116,29 @@ export async function printLostPayments(
   // If a site has several exports, the last in this order is the newest.
   const heads = siteExports.map(({ head }) => head).toSorted((a, b) => a.time - b.time);
   const newestHeads = new Map(heads.map((head) => [head.site, head]));
-  const checkedReceipts: CheckedReceipt[][] = [];
+  const checkedBySite = new Map<string, readonly CheckedReceipt[]>();
   for (const [site, head] of newestHeads) {
+    if (!receipts.some((receipt) => receipt.site === site)) continue;
+
     const readLines = () => readChainLines(site, archiveDirectories, siteExports);
-    checkedReceipts.push([...(await checkReceipts(signer, { head, readLines }, receipts))]);
+    const siteReceipts = await checkReceipts(signer, { head, readLines }, receipts);
+    if (siteReceipts !== null) checkedBySite.set(site, siteReceipts);
   }
+  if (checkedBySite.size === 0)
+    throw new Error(
+      'No valid receipt is from a site whose takeover these sources contain. Pass the export and the archive ' +
+        "directory of the site's new process.",
+    );
 
-  const uncheckedCount = receipts.filter(({ site }) => !newestHeads.has(site)).length;
-  if (uncheckedCount > 0)
-    console.log(`skipped ${uncheckedCount} receipts of sites whose export was not given`);
-  console.log(describeCheckedReceipts(checkedReceipts.flat()).join('\n'));
+  const skippedCount = receipts.filter(({ site }) => !checkedBySite.has(site)).length;
+  if (skippedCount > 0)
+    console.log(
+      `skipped ${skippedCount} receipts of sites other than ${[...checkedBySite.keys()].join(', ')}`,
+    );
+  const checkedReceipts = [...checkedBySite.values()].flat();
+  console.log(describeCheckedReceipts(checkedReceipts).join('\n'));
 
-  const statuses = new Set(checkedReceipts.flat().map(({ status }) => status));
+  const statuses = new Set(checkedReceipts.map(({ status }) => status));
   statuses.delete('kept');
   if (statuses.has('unknown')) process.exitCode = EXIT_CODES.usage;
   else if (statuses.size > 0) process.exitCode = EXIT_CODES.violation;

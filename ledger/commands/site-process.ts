@@ -3,8 +3,8 @@
  * lost for good. ../main.ts defines their flags.
  */
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
+import { readFileSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import winston from 'winston';
 import { formatEntryLine } from '../archive.ts';
@@ -15,7 +15,7 @@ import { NodeClients } from '../node-clients.ts';
 import { createLedgerServer } from '../server.ts';
 import { Service } from '../service.ts';
 import { SiteClient } from '../site-client.ts';
-import { planTakeover } from '../takeover-plan.ts';
+import { planTakeover, type TakeoverOptions, type TakeoverPlan } from '../takeover-plan.ts';
 import { Takeover } from '../takeover.ts';
 import { listReceiptFiles, readChainLines, readValidReceipts } from './input-files.ts';
 import {
@@ -40,7 +40,7 @@ interface TakeoverFlags extends Omit<ServeOptions, 'archive'> {
   readonly archives: readonly string[];
   readonly receipts: readonly string[];
   readonly yes?: true;
-  readonly force?: true;
+  readonly ignore?: TakeoverOptions['ignoredPreconditions'];
   /** This is false with the flag `--no-serve`. */
   readonly serve: boolean;
 }
@@ -65,34 +65,36 @@ export async function takeOverSite(flags: TakeoverFlags): Promise<void> {
   const signer = operatorDirectory.loadSigner();
   const operatorKey = requireOperatorKey(operatorDirectory, signer);
   const token = operatorDirectory.readToken();
-  for (const archive of survivingArchives) readdirSync(archive);
   const receiptFiles = listReceiptFiles(flags.receipts);
+  if (flags.serve && flags.yes) await checkPortIsFree(flags);
 
   // Until the takeover is complete, the log would only report that the site is lost.
   const logger = createLogger();
   logger.silent = true;
   const siteClients = flags.otherSites.map((url) => new SiteClient(getProxyFetch(), { url, token }));
   const dependencies = { signer, siteDirectory: new ConfigDirectory(siteDir), siteClients, logger };
-  const options = { site, nodes: getNodeOptions(flags), isForced: flags.force === true };
+  const options = {
+    site,
+    nodes: getNodeOptions(flags),
+    survivingArchives,
+    ignoredPreconditions: flags.ignore ?? [],
+  };
 
   const stopExitHandler = exitWhenStopped(EXIT_CODES.interrupted);
   console.log(`Checking whether ${site} can be taken over.`);
   const plan = await planTakeover(dependencies, options);
-  if (plan.type === 'needed' && flags.yes !== true)
-    throw new Error(
-      `The site ${site} can be taken over. The nodes have its entries up to ${plan.state.head.sequence}, and later ` +
-        `payments are lost unless an archive has them. Nothing was changed. If ${site} is lost for good, add --yes.`,
-    );
+  if (flags.yes !== true) {
+    console.log(describePlan(site, plan));
+    return;
+  }
 
   const genesisJson = readFileSync(join(flags.dir, 'genesis.json'), 'utf8');
   const takeover = new Takeover(
     { ...dependencies, operatorKey, reportProgress: console.log },
-    { ...options, token, genesisJson, survivingArchives },
+    { ...options, token, genesisJson },
   );
   const { service } = takeover;
-  await takeover.run(plan).catch((error: Error) => {
-    throw new Error(`${error.message}\nThe takeover is not complete. Repeat the command to continue it.`);
-  });
+  await takeover.run(plan);
   console.log(describeTakeover(service, siteDir));
 
   if (flags.serve) {
@@ -104,6 +106,24 @@ export async function takeOverSite(flags: TakeoverFlags): Promise<void> {
   if (receiptFiles.length > 0) await printLostPaymentsOfService(service, siteDir, receiptFiles);
   // The process's periodic tasks never end. It exits once its output is written, which may take a while on a pipe.
   if (!flags.serve) process.stdout.write('', () => process.exit(0));
+}
+
+function describePlan(site: string, plan: TakeoverPlan): string {
+  if (plan.type === 'recovered')
+    return `This directory has already taken over ${site}. To run its process, add --yes.`;
+  return (
+    `The site ${site} can be taken over. The nodes and archives have its entries up to ${plan.newestSequence}, ` +
+    `and later payments would be lost. Nothing was changed. If ${site} is lost for good, add --yes.`
+  );
+}
+
+/** @throws If the process could not listen after the takeover. */
+async function checkPortIsFree({ host, port }: Pick<ServeOptions, 'host' | 'port'>): Promise<void> {
+  const server = createServer().listen(Number(port), host);
+  await once(server, 'listening').catch((error: Error) => {
+    throw new Error(`The new process cannot listen: ${error.message}. Choose another --port.`);
+  });
+  await once(server.close(), 'close');
 }
 
 function describeTakeover({ site }: Service, siteDirectory: string): string {
@@ -135,7 +155,7 @@ async function printLostPaymentsOfService(
     const entryLines = site.book.entries.map(formatEntryLine);
     const archives = [new ConfigDirectory(siteDirectory).archivePath];
     const chain = { head, readLines: () => readChainLines(site.name, archives, [{ head, entryLines }]) };
-    console.log(describeCheckedReceipts(await checkReceipts(signer, chain, receipts)).join('\n'));
+    console.log(describeCheckedReceipts((await checkReceipts(signer, chain, receipts)) ?? []).join('\n'));
   } catch (error) {
     console.error(`The lost payments could not be listed: ${String(error)}. Use the command \`lost\`.`);
   }

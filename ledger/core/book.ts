@@ -89,16 +89,15 @@ export class Book implements DraftBase {
     return this.state.head.sequence > 0 && this.state.tail.weight === 0;
   }
 
-  /** The retained entries up to the last checkpoint, with one list for each segment. */
-  get closedSegments(): readonly (readonly RetainedEntry[])[] {
-    const { segments, tail: openSegment } = this.state;
+  /** The retained entries, with one list for each segment. The open segment is left out while it is empty. */
+  get segments(): readonly (readonly RetainedEntry[])[] {
+    const { segments: closedSegments, tail: openSegment } = this.state;
     const oldestSequence = getOldestRetainedSequence(this.state);
 
-    return segments.map((segment, index) => {
-      const nextSegment = segments[index + 1] ?? openSegment;
-      // `from` is the sequence number of a segment's first entry. `entries` begins at `oldestSequence`.
-      return this.entries.slice(segment.from - oldestSequence, nextSegment.from - oldestSequence);
-    });
+    // `from` is the sequence number of a segment's first entry. `entries` begins at `oldestSequence`.
+    const startIndexes = [...closedSegments, openSegment].map(({ from }) => from - oldestSequence);
+    const entriesPerSegment = startIndexes.map((start, i) => this.entries.slice(start, startIndexes[i + 1]));
+    return entriesPerSegment.filter((entries) => entries.length > 0);
   }
 
   /** Finds where a transfer was decided. Returns undefined if it is undecided, or if the book has forgotten it. */

@@ -14,7 +14,14 @@
  * @see O'Neil 1986, "The escrow transactional method"
  * @see Balegas et al. 2015, arxiv.org/abs/1503.09052
  */
-import { parseDeadlineMs, parseDecidingSite, MAX_ISSUED_CENTAVOS, MAX_SITES } from './schema.ts';
+import {
+  getNamedEpoch,
+  getRecoveryEpoch,
+  parseDeadlineMs,
+  parseDecidingSite,
+  MAX_ISSUED_CENTAVOS,
+  MAX_SITES,
+} from './schema.ts';
 import type { Decision, Exchange, Genesis, Operation, SignedOrder } from './schema.ts';
 import { getChannel, MAX_OPEN_REQUESTS, type Channel, type SiteState } from './state.ts';
 
@@ -172,10 +179,14 @@ export class Draft {
           return `--after must be the last entry's hash in GET /sites, which is now entry ${state.head.sequence}`;
         if (order.public_key === state.key)
           return 'a recovery needs a new key. Create one with `keygen`, and pass it as --key';
+        if (getRecoveryEpoch(order) <= state.epoch || this.#lacksEpoch(order))
+          return `the order must name an epoch after ${state.epoch}`;
         // A new epoch makes the witnesses store their votes separately from the votes before the recovery.
-        stateChanges = { ...toSiteConfig({ order, signature }), epoch: order.number };
+        stateChanges = { ...toSiteConfig({ order, signature }), epoch: getRecoveryEpoch(order) };
         break;
       case 'configure':
+        if ((order.epoch ?? state.epoch) !== state.epoch || this.#lacksEpoch(order))
+          return `the order must name the epoch ${state.epoch}`;
         stateChanges = toSiteConfig({ order, signature });
         break;
       case 'fence': {
@@ -189,6 +200,11 @@ export class Draft {
 
     this.state = { ...state, ...stateChanges, orders: order.number, lastOrder: signature };
     return null;
+  }
+
+  /** Once an order has named the site's epoch, every order that assigns a key must name it. */
+  #lacksEpoch(order: SignedOrder['order']): boolean {
+    return getNamedEpoch(this.state.authority?.order) > 0 && getNamedEpoch(order) === 0;
   }
 
   #findAddSiteProblem(newSiteName: string): string | null {

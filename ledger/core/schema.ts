@@ -10,11 +10,18 @@
 import { z } from 'zod';
 
 export const MAX_SITES = 16;
+export const MIN_WITNESSES = 3;
+export const MAX_WITNESSES = 7;
 /**
  * The most money that the genesis may create, and that each site may issue later. This limit keeps the sum of all money
  * below 2^53, so that it is always exact as a JavaScript number.
  */
 export const MAX_ISSUED_CENTAVOS = Math.floor(Number.MAX_SAFE_INTEGER / (MAX_SITES + 1));
+/**
+ * How far in the future a transfer's deadline may be. The limit is needed because a site remembers each transfer id
+ * until its deadline.
+ */
+export const MAX_DEADLINE_AHEAD_MS = 60_000;
 
 const SiteName = z
   .string()
@@ -33,8 +40,8 @@ const PublicKey = z.base64url().length(43);
 /** The peer ids of the nodes that decide a site's entries by majority. */
 const Witnesses = z
   .array(z.string().regex(/^[0-9A-Za-z]{1,64}$/, 'must be a peer id'))
-  .min(3, 'a site needs 3 to 7 witnesses')
-  .max(7, 'a site needs 3 to 7 witnesses')
+  .min(MIN_WITNESSES, `a site needs ${MIN_WITNESSES} to ${MAX_WITNESSES} witnesses`)
+  .max(MAX_WITNESSES, `a site needs ${MIN_WITNESSES} to ${MAX_WITNESSES} witnesses`)
   .refine(areDistinct, 'the witnesses must be different nodes');
 /**
  * The incarnation that each witness had when it became a witness, by peer id. An incarnation is a random name that a
@@ -77,12 +84,19 @@ export type Genesis = z.infer<typeof Genesis>;
 /** The operator's declaration that a site is lost, as another site records it. */
 export const Fence = z.strictObject({
   lost_site: SiteName,
-  /** The epoch in which the site was lost. See `SiteState.epoch` in state.ts. */
+  /** This epoch of the site and all earlier ones are over. The successor begins the next. See state.ts. */
   lost_epoch: z.int().min(0),
   /** The key with which the site is to continue. It lets a second takeover notice that a first one is under way. */
   successor_key: PublicKey,
 });
 export type Fence = z.infer<typeof Fence>;
+
+/**
+ * The epoch of the site after the order. A takeover names it, and so must every later order that assigns a key. The
+ * keys of a site can then be ranked, even against keys that an abandoned branch has assigned under higher order
+ * numbers.
+ */
+const OrderEpoch = PositiveInteger.optional();
 
 /** The fields that every order has. The orders to one site are numbered from 1, so that no order is executed twice. */
 const commonOrderFields = { site: SiteName, number: PositiveInteger };
@@ -118,6 +132,7 @@ export const Order = z.discriminatedUnion('type', [
     ...commonOrderFields,
     public_key: PublicKey,
     witnesses: Witnesses,
+    epoch: OrderEpoch,
   }),
   z.strictObject({
     type: z.literal('recover'),
@@ -126,10 +141,12 @@ export const Order = z.discriminatedUnion('type', [
     witnesses: Witnesses,
     incarnations: Incarnations,
     after: Hash,
+    epoch: OrderEpoch,
   }),
   z.strictObject({ type: z.literal('fence'), ...commonOrderFields, ...Fence.shape }),
 ]);
 export type Order = z.infer<typeof Order>;
+export type RecoveryOrder = Extract<Order, { type: 'recover' }>;
 
 /** An order together with the operator's signature of it. The 64 bytes of a signature take 88 characters. */
 export const SignedOrder = z.strictObject({ order: Order, signature: z.base64().length(88) });
@@ -262,8 +279,22 @@ export function isSameTransfer(a: Transfer, b: Transfer): boolean {
 
 /** Returns whether the entry contains a `recover` order. An order is always the only operation of its entry. */
 export function isRecoveryEntry(entry: Entry): boolean {
-  const [operation] = entry.operations;
-  return operation?.type === 'order' && operation.order.type === 'recover';
+  return findRecoveryOrder(entry) !== null;
+}
+
+/** Returns the entry's `recover` order, or null if it has none. */
+export function findRecoveryOrder({ operations: [operation] }: Entry): RecoveryOrder | null {
+  return operation?.type === 'order' && operation.order.type === 'recover' ? operation.order : null;
+}
+
+/** Returns the epoch that a recovery begins. */
+export function getRecoveryEpoch({ epoch, number }: RecoveryOrder): number {
+  return epoch ?? number;
+}
+
+/** Returns the epoch that the order names, or 0 if it names none. */
+export function getNamedEpoch(order: Order | undefined): number {
+  return order !== undefined && 'epoch' in order ? (order.epoch ?? 0) : 0;
 }
 
 /** Returns whether the entry contains a `configure` order. */

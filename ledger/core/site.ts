@@ -30,9 +30,9 @@ import { CLOCK_TOLERANCE_MS, WitnessClocks, type ClockReport, type ClockVerdict 
 import { Draft } from './draft.ts';
 import { createProposal, type PendingTransfer } from './proposal.ts';
 import { FINAL_BALLOT, Proposer, type RegisterCall, type RegisterReading } from './proposer.ts';
-import { isConfigurationEntry, isRecoveryEntry } from './schema.ts';
+import { findRecoveryOrder, getRecoveryEpoch, isConfigurationEntry, isRecoveryEntry } from './schema.ts';
 import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.ts';
-import { findFence, getChannel, getFirstIncarnation, getQuorumSize, isKeyFromRecovery } from './state.ts';
+import { findFence, getChannel, getFirstIncarnation, getQuorumSize } from './state.ts';
 import type { SiteState } from './state.ts';
 
 export interface SiteDependencies {
@@ -67,6 +67,8 @@ export type SiteInput =
   | { readonly type: 'published'; readonly sequence: number }
   /** The lattice holds a final entry that differs from this process's entry with the same sequence number. */
   | { readonly type: 'forked'; readonly sequence: number }
+  /** While the process is on hold, it writes only orders into the chain. */
+  | { readonly type: 'hold'; readonly isOnHold: boolean }
   /** The caller sends a tick every `TICK_INTERVAL_MS`. */
   | { readonly type: 'tick' };
 
@@ -84,7 +86,7 @@ export type SiteEffect =
   | { readonly type: 'advanced'; readonly entry: Entry | null }
   /**
    * Stores the snapshot as a checkpoint of the site's own chain, and archives the segments. A segment consists of the
-   * entries between two checkpoints.
+   * entries between two checkpoints. At a recovery, the last segment is not complete yet.
    */
   | {
       readonly type: 'checkpoint';
@@ -187,6 +189,7 @@ export class Site {
   /** The sequence number of the last entry that this process has published. */
   #publishedSequence = 0;
   #isPublishing = false;
+  #isOnHold = false;
   /** Whether the chain's last entry was proposed by this process, and not by a rival. */
   #isLastWriter = false;
   /** The sequence number at which the chain has forked, or null if it has not forked. */
@@ -220,17 +223,18 @@ export class Site {
     return this.#pendingTransfers.size;
   }
 
-  /** Whether the operator has declared this site lost, so that this process must neither vote nor respond to payers. */
+  /**
+   * Whether this process belongs to a site that the operator has declared lost. A successor that is still loading the
+   * lost site's entries does not, because it lacks that site's key.
+   */
   get isFenced(): boolean {
     const state = this.book?.state;
     if (state === undefined) return false;
 
-    const isFencedByWitness = this.#lastClosedEpoch >= state.epoch;
-    const isFencedByPeer = [...this.books.values()].some(
-      (peer) => findFence(peer.state, state) !== undefined,
-    );
+    const hasKey = this.#dependencies.hasKey(state.key);
+    const isReplaced = state.epoch > 0 && !hasKey;
     // mutation point: ledger-fenced-site
-    return isFencedByWitness || isFencedByPeer || this.#isReplaced(state);
+    return isReplaced || (hasKey && this.#isEpochOver(state));
   }
 
   /** Returns whether the site responds to requests for money, as far as this process knows. */
@@ -285,12 +289,10 @@ export class Site {
     }
 
     const isStuck = now - this.#workPendingSince > STUCK_TIMEOUT_MS;
-    if (isStuck && this.#isBehind(state)) {
-      const sequence = Math.max(this.#missingSequence, state.head.sequence + 1);
-      const defaultReason =
-        `Entry ${sequence} of ${this.name} is missing or damaged on the nodes. ` +
-        'Restore the entry from an export or archive, as ledger/README.md describes.';
-      return { status: 'incomplete', reason: this.chainProblems.get(this.name) ?? defaultReason };
+    if (isStuck && this.#isBehind(state)) return this.#describeMissingEntry(state);
+    if (this.#isEpochOver(state)) {
+      if (this.#missingSequence > state.head.sequence) return this.#describeMissingEntry(state);
+      return { status: 'starting', reason: 'The process has not yet read the takeover of its site.' };
     }
 
     const quorumSize = getQuorumSize(state.witnesses.length);
@@ -388,9 +390,21 @@ export class Site {
     return { status: 'wrong-clock', reason: `The last entry is dated ${seconds} s in the future. ${remedy}` };
   }
 
-  /** Returns whether the process has read a recovery of its site, and has not been given the new key. */
-  #isReplaced(state: SiteState): boolean {
-    return isKeyFromRecovery(state) && !this.#dependencies.hasKey(state.key);
+  /** Returns whether a takeover has ended this epoch of the process's own site. */
+  #isEpochOver(state: SiteState): boolean {
+    const isFencedByWitness = this.#lastClosedEpoch >= state.epoch;
+    const isFencedByPeer = [...this.books.values()].some(
+      (peer) => findFence(peer.state, state) !== undefined,
+    );
+    return isFencedByWitness || isFencedByPeer;
+  }
+
+  #describeMissingEntry({ head }: SiteState): SiteStatus {
+    const sequence = Math.max(this.#missingSequence, head.sequence + 1);
+    const defaultReason =
+      `Entry ${sequence} of ${this.name} is missing or damaged on the nodes. ` +
+      'Restore the entry from an export or archive, as ledger/README.md describes.';
+    return { status: 'incomplete', reason: this.chainProblems.get(this.name) ?? defaultReason };
   }
 
   #describeFence(state: SiteState): string {
@@ -398,7 +412,7 @@ export class Site {
     const remedy =
       'Payments that it settled while it was cut off may be lost. Switch it off, keep its archive, and list those ' +
       'payments with `npm run ledger -- lost`.';
-    const keyHint = this.#isReplaced(state)
+    const keyHint = !this.#dependencies.hasKey(state.key)
       ? ` If this process is meant to continue the site, copy the key file for ${state.key} into its --dir.`
       : '';
     return `${cause} ${remedy}${keyHint}`;
@@ -453,6 +467,9 @@ export class Site {
       case 'forked':
         this.#forkSequence = input.sequence;
         return;
+      case 'hold':
+        this.#isOnHold = input.isOnHold;
+        return;
       case 'tick':
         this.#readChainsIfDue(now);
         this.#readClocksIfDue(now);
@@ -475,7 +492,8 @@ export class Site {
     const listedIncarnations = Object.entries(order.incarnations ?? {});
     const isLossKnown = listedIncarnations.some(
       ([witness, incarnation]) =>
-        registerName === formatRegisterName(order.number, witness) && incarnation === reading.incarnation,
+        registerName === formatRegisterName(getRecoveryEpoch(order), witness) &&
+        incarnation === reading.incarnation,
     );
     return { ...reading, isLost: !isLossKnown };
   }
@@ -633,7 +651,7 @@ export class Site {
     for (const id of this.#pendingTransfers.keys()) {
       if (book.isTransferIdUsed(id)) this.#pendingTransfers.delete(id);
     }
-    this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.closedSegments });
+    this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.segments });
   }
 
   /**
@@ -662,7 +680,7 @@ export class Site {
     const isRecovering = orderDraft !== null && orderDraft.state.epoch > book.state.epoch;
     const votingState = isRecovering ? orderDraft.state : book.state;
     this.#setWitnesses(book.genesis, votingState);
-    if (!isRecovering && this.isFenced) {
+    if (!isRecovering && (this.isFenced || this.#isEpochOver(book.state))) {
       proposer.releaseBallot();
       this.#pendingTransfers.clear();
       this.#workPendingSince = Infinity;
@@ -796,7 +814,7 @@ export class Site {
   /** Drafts the next entry. Returns null if there is nothing to write, or if the process lacks the key to sign it. */
   #draftSignableEntry(book: Book, entryTime: number): Draft | null {
     let draft = this.#draftPendingOrder(book, entryTime);
-    if (draft === null && this.hasStarted) draft = this.#draftPayments(book, entryTime);
+    if (draft === null && this.hasStarted && !this.#isOnHold) draft = this.#draftPayments(book, entryTime);
 
     if (draft === null || draft.operations.length === 0) return null;
     return this.#dependencies.hasKey(draft.state.key) ? draft : null;
@@ -874,7 +892,13 @@ function parseRegisterEpoch(registerName: string): number {
 function selectCandidateEntries(state: SiteState, entries: readonly Entry[]): readonly Entry[] {
   // A recovery takes precedence over anything that the site's old processes may still have written.
   const recoveries = entries.filter((entry) => isRecoveryEntry(entry) && entry.previous === state.head.hash);
-  if (recoveries.length > 0) return recoveries;
+  const getEpoch = (entry: Entry): number => {
+    const order = findRecoveryOrder(entry);
+    return order === null ? 0 : getRecoveryEpoch(order);
+  };
+  // If one takeover has replaced another that nobody had seen, the later takeover has the higher epoch.
+  const latestEpoch = Math.max(...recoveries.map(getEpoch));
+  if (recoveries.length > 0) return recoveries.filter((entry) => getEpoch(entry) === latestEpoch);
 
   // Anybody can sign an entry with a key of their own. Only an order of the operator brings a new key into a chain.
   return entries.filter((entry) => {

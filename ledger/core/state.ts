@@ -29,8 +29,8 @@ export interface SiteState {
   /** The operator's order that has set the key and the witnesses, or null if they come from the genesis. */
   readonly authority: SignedOrder | null;
   /**
-   * The number of the last `recover` order, or 0 if the site has never been recovered. The witnesses store the votes of
-   * each epoch separately.
+   * A number that grows with each `recover` order, and is 0 if the site has never been recovered. The witnesses store
+   * the votes of each epoch separately.
    */
   readonly epoch: number;
   /** The number of orders that the site has executed. */
@@ -112,11 +112,6 @@ export function hasAllExchangesOfPeer(state: SiteState, peerState: SiteState): b
   const peerChannel = getChannel(peerState, state.site);
   const requestCount = ownChannel.credited + ownChannel.requests.length;
   return peerChannel.credited <= ownChannel.granted && peerChannel.granted <= requestCount;
-}
-
-/** Returns whether the site has its current key from a `recover` order. */
-export function isKeyFromRecovery({ authority }: SiteState): boolean {
-  return authority?.order.type === 'recover';
 }
 
 /** Returns the sequence number of the oldest entry that the site still remembers. */

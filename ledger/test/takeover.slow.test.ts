@@ -36,7 +36,7 @@ afterEach(async () => {
 });
 
 it(
-  'refuses without a change while a precondition does not hold, and then lets only one takeover proceed',
+  'refuses without a change while a precondition does not hold, and can be repeated afterwards',
   async () => {
     await pay('north-1', 1);
     const expectRefusal = async (flags: readonly string[], message: string): Promise<void> => {
@@ -50,29 +50,29 @@ it(
     );
     await expectRefusal(['--yes', '--nodes', getUrl(2)], 'lead to the same node');
     await expectRefusal(['--yes', '--archives', join(ledger.directory, 'missing')], 'no such file');
-    await expectRefusal(['--force'], 'Nothing was changed. If north is lost for good, add --yes');
+    const ignoreWitnesses = ['--ignore', 'running-witnesses'];
+    await expectRefusal(['--yes', '--archives', ledger.directory], 'is not an archive of north');
+    writeFileSync(join(ledger.directory, 'north-000000000001.jsonl.gz'), 'damaged');
+    await expectRefusal(['--yes', '--archives', ledger.directory], 'cannot be read');
+    expect(await takeOver(...ignoreWitnesses)).toEqual({
+      exitCode: 0,
+      output: expect.stringContaining(
+        'entries up to 1, and later payments would be lost. Nothing was changed',
+      ),
+    });
     expect(existsSync(getSuccessorDirectory())).toBe(false);
     await pay('north-1', 1);
 
     await Promise.all(['south-1', 'south-2'].map((name) => getProcess(name).kill()));
-    await expectRefusal(['--yes', '--force'], 'No process of the site south responds');
+    await expectRefusal(['--yes', ...ignoreWitnesses], 'No process of the site south responds');
     await restart(getProcess('south-1'));
 
-    // A damaged archive stops the first takeover after its fence.
-    const damagedArchive = join(ledger.directory, 'operator');
-    writeFileSync(join(damagedArchive, 'north-000000000001.jsonl.gz'), 'damaged');
-    await expectRefusal(['--yes', '--force', '--archives', damagedArchive], 'Repeat the command');
-    expect(await getProcess('north-1').sendRequest('/health')).toContain('"fenced"');
-    await expectRefusal(
-      ['--yes', '--site-dir', join(ledger.directory, 'rival')],
-      'Another takeover of north',
-    );
-
     for (let repetition = 0; repetition < 2; repetition += 1)
-      expect(await takeOver('--yes')).toEqual({
+      expect(await takeOver('--yes', ...ignoreWitnesses)).toEqual({
         exitCode: 0,
         output: expect.stringContaining('after entry 2.'),
       });
+    await until(async () => (await getProcess('north-1').sendRequest('/health')).includes('"fenced"'));
     expect(readdirSync(getSuccessorDirectory()).filter((name) => name.endsWith('.key'))).toHaveLength(1);
   },
   TEST_MS,
@@ -110,6 +110,7 @@ it(
   "keeps an entry that only a witness's vote has",
   async () => {
     await pay('north-1', 2);
+    await until(async () => (await listKeysOfNorth(4)).some(({ key }) => key.includes('/ring/000002/')));
     await Promise.all(['north-1', 'north-2', 'south-1', 'south-2'].map((name) => getProcess(name).kill()));
 
     // Removing the published entry leaves the nodes as if the site had died between the vote and the publication.
@@ -143,12 +144,10 @@ it(
 
     const oldProcess = getProcess('north-1');
     const successors = await ledger.createSuccessors('north');
-    const versionBefore = await fetchVersionOfEntry(4);
     expect((await takeOver('--yes')).output).toContain('continues after entry 4.');
     ledger.adoptSuccessors('north', successors);
     await restart(getProcess('north-4'));
     await pay('north-4', 2);
-    await until(async () => (await fetchVersionOfEntry(4)) !== versionBefore);
 
     await getProcess('north-4').kill();
     await Promise.all(cluster.nodes.slice(0, 2).map((node) => node.start()));
@@ -209,12 +208,6 @@ async function pay(processName: string, count: number, amount = 1): Promise<void
     expect(result).toMatchObject({ outcome: 'settled' });
     receipts.push(result?.receipt ?? {});
   }
-}
-
-/** Returns the version of the key that holds this entry of the north at the shared witness. */
-async function fetchVersionOfEntry(sequence: number): Promise<string | undefined> {
-  const items = await listKeysOfNorth(4);
-  return items.find(({ key }) => key.includes(`/ring/${String(sequence).padStart(6, '0')}/`))?.version;
 }
 
 async function listKeysOfNorth(nodeIndex: number) {
