@@ -113,8 +113,11 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return this.#startPhase !== 'served';
   }
 
-  override probe(limitMs: number): Promise<PortReaction> {
-    return probeHealthEndpoint(this.#currentOrLastUrl, limitMs);
+  /** Returns null if the engine has given the stopped node's address to another node, which would respond instead. */
+  override async probe(limitMs: number): Promise<PortReaction | null> {
+    const url = this.#currentOrLastUrl;
+    const isAddressReassigned = !this.isUp && this.#cluster.nodes.some((node) => node.url === url);
+    return isAddressReassigned ? null : probeHealthEndpoint(url, limitMs);
   }
 
   /**
