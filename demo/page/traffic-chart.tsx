@@ -132,6 +132,9 @@ interface FaultBandsProps {
 function FaultBands({ faults, currentSecond, toX, width, height }: FaultBandsProps) {
   const { texts } = usePage();
 
+  // Faults are ordered by their start. Of several bands that overlap, only the first gets a label.
+  let labelledUntilX = 0;
+
   const renderBand = (fault: FaultView) => {
     const startSecond = fault.from / 1000;
     const endSecond = fault.until === null ? currentSecond : fault.until / 1000;
@@ -141,11 +144,14 @@ function FaultBands({ faults, currentSecond, toX, width, height }: FaultBandsPro
 
     const bandWidth = endX - startX;
     const maxLabelLength = Math.floor(bandWidth / LABEL_CHARACTER_WIDTH);
+    const hasLabel = bandWidth > BAND_LABEL_THRESHOLD && startX >= labelledUntilX;
+    if (hasLabel) labelledUntilX = endX;
+
     return (
       <g key={fault.id} class={`band band-${fault.request.kind}`}>
         <rect x={startX} y={MARGIN.top} width={bandWidth} height={height - MARGIN.top - MARGIN.bottom} />
         <line x1={startX} x2={startX} y1={MARGIN.top} y2={height - MARGIN.bottom} />
-        {bandWidth > BAND_LABEL_THRESHOLD && (
+        {hasLabel && (
           <text x={startX + 4} y={MARGIN.top - 4}>
             {truncate(texts.describeFault(fault.request), maxLabelLength)}
           </text>
