@@ -29,14 +29,16 @@ const NO_DRILL_NOTE = {
     'Nenhum exercício foi realizado; esta execução não mostra tempo de recuperação nem número de pagamentos perdidos.',
 };
 
+const NOT_DETERMINED = { english: 'not determined', portuguese: 'não apurado' };
+
 const RECOVERY_TARGET = `${RECOVERY_BUDGET_MS / 1_000} s`;
 
 const ROWS: readonly DrillRowDefinition[] = [
   {
     label: { english: 'Recovery time', portuguese: 'Tempo de recuperação' },
     definition: {
-      english: `From the operator’s last command to the new site’s first settlement. The target is ${RECOVERY_TARGET}.`,
-      portuguese: `Do último comando do operador à primeira liquidação do novo site. A meta é ${RECOVERY_TARGET}.`,
+      english: `From the operator’s first command to the new site’s first settlement. Target: ${RECOVERY_TARGET}.`,
+      portuguese: `Do primeiro comando do operador à primeira liquidação do novo site. Meta: ${RECOVERY_TARGET}.`,
     },
     formatValue: ({ recoveryMs }) => formatTimeToRecovery(recoveryMs),
   },
@@ -59,6 +61,16 @@ const ROWS: readonly DrillRowDefinition[] = [
         'tabela acima os conta como liquidados, e seu tempo como disponível.',
     },
     formatValue: formatLostPayments,
+  },
+  {
+    label: { english: 'Refusals reversed', portuguese: 'Recusas revertidas' },
+    definition: {
+      english: 'The old site had refused these payments, but the new site settled them.',
+      portuguese: 'O site antigo recusara estes pagamentos, mas o novo os liquidou.',
+    },
+    // The ledger lists both kinds of payments at the same time.
+    formatValue: ({ lostPayments, reversedIds }) =>
+      lostPayments === null ? NOT_DETERMINED : formatCount(reversedIds.length),
   },
   {
     label: { english: 'The old site', portuguese: 'O site antigo' },
@@ -87,7 +99,7 @@ function formatTimeToRecovery(durationMs: number | null): BilingualText {
 }
 
 function formatLostPayments({ lostPayments }: DrillResult): BilingualText {
-  if (lostPayments === null) return { english: 'not determined', portuguese: 'não apurado' };
+  if (lostPayments === null) return NOT_DETERMINED;
 
   const lostCentavos = lostPayments.reduce((sum, { amount }) => sum + amount, 0);
   return appendInParentheses(formatCount(lostPayments.length), formatMoney(lostCentavos));

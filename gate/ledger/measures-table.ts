@@ -53,7 +53,7 @@ function defineAvailabilityRows(outageThresholdMs: number): readonly RowDefiniti
           : formatShare(availability.observedMs - availability.outageMs, availability.observedMs, Math.floor),
     },
     {
-      label: { english: `Against ${target.english}`, portuguese: `Diante de ${target.portuguese}` },
+      label: { english: `Target of ${target.english}`, portuguese: `Meta de ${target.portuguese}` },
       definition: {
         english:
           'The target of Pix’s settlement system. It is meant for months of operation, not for a short test.',
@@ -205,8 +205,8 @@ function compareWithTarget({ availability }: PaymentMeasures): BilingualText {
   if (availability === null) return NO_FIGURE;
 
   return availability.fraction >= AVAILABILITY_TARGET
-    ? { english: 'not below', portuguese: 'não abaixo' }
-    : { english: 'below', portuguese: 'abaixo' };
+    ? { english: 'reached', portuguese: 'atingida' }
+    : { english: 'missed', portuguese: 'não atingida' };
 }
 
 function createLatencyFormatter(percentile: keyof LatencyPercentiles): RowDefinition['formatValue'] {

@@ -35,7 +35,7 @@ it('shows the measures of each site and their total, and never rounds in favour 
   expect(measures?.table?.columns.map(({ english }) => english)).toEqual(['North', 'South', 'Total']);
   expect(listRows(measures, 'english')).toEqual([
     'Availability: 99.58 % | 100.00 % | 99.79 %',
-    'Against 99.90 %: below | not below | below',
+    'Target of 99.90 %: missed | reached | missed',
     'Outages (total time): 1 (2.5 s) | 0 (0 ms) | 1 (2.5 s)',
     'Longest pause: 2.5 s | 500 ms | 2.5 s',
     'Time observed: 599.6 s | 599.6 s | 1,199.2 s',
@@ -65,7 +65,9 @@ it('writes numbers in the Portuguese notation', () => {
 it('shows no figure that a run without payments has not measured', () => {
   const rows = listRows(buildPage([createGenesisOp(0)])?.sections[0], 'english');
 
-  expect(rows).toEqual(expect.arrayContaining(['Availability: –', 'Against 99.90 %: –', 'Latency, p99: –']));
+  expect(rows).toEqual(
+    expect.arrayContaining(['Availability: –', 'Target of 99.90 %: –', 'Latency, p99: –']),
+  );
 });
 
 it('lists the faults of nodes and of ledger processes, but only while a ledger runs', () => {
@@ -107,7 +109,7 @@ it('shows the results of each drill, and what a drill that has failed could not 
     createDrillOp(3_000, { step: 'commanded' }),
     createDrillOp(8_000, { step: 'returned' }),
     createDrillOp(8_750, { step: 'stopped', reason: 'taken over' }),
-    createDrillOp(9_000, { step: 'listed', lostPayments }),
+    createDrillOp(9_000, { step: 'listed', lostPayments, reversedIds: ['north.1.c'] }),
     createGenesisOp(10_000),
     createDrillOp(11_000, { step: 'lost', site: 'south' }),
     createDrillOp(12_000, { step: 'returned' }),
@@ -127,6 +129,7 @@ it('shows the results of each drill, and what a drill that has failed could not 
     'Recovery time: 4.2 s | did not recover | did not recover',
     'Whole outage: 6.2 s | did not recover | did not recover',
     'Settled payments lost: 2 (R$ 1,234.56) | not determined | 0 (R$ 0.00)',
+    'Refusals reversed: 1 | not determined | 0',
     'The old site: returned, stopped after 750 ms | returned, did not stop | did not return',
   ]);
 });

@@ -124,10 +124,11 @@ h1{font-size:1.9em;margin:0}h2{font-size:1.2em;margin:0 0 .25em}.brand{font-size
 .sections{display:grid;grid-template-columns:1fr 1fr;gap:.8em 1.6em}
 section{background:none;border:0;padding:0;margin:0;min-width:0}section.full{grid-column:1/-1}
 p{margin:.35em 0 0}ul{margin:0;padding-left:1.2em}li{margin:0 0 .15em}
-table{font-size:1em;min-width:640px}th,td{font-size:1em;padding:.2em .8em .2em 0;vertical-align:top}
+table{font-size:1em}th,td{font-size:1em;padding:.2em .8em .2em 0;vertical-align:top}
 tbody th{color:var(--ink);width:21%}tr:last-child td{border-bottom:1px solid var(--line)}
 .definition{color:var(--soft);font-size:.92em;padding:.25em 0 .2em .6em}
 footer{font-size:.92em;margin-top:.8em}
+@media screen{table{min-width:960px}}
 @media screen and (max-width:640px){section.half{grid-column:1/-1}}
-@media print{@page{size:A4 portrait;margin:11mm 12mm}body{font-size:8pt}}
+@media print{@page{size:A4 portrait;margin:10mm 12mm}body{font-size:7.5pt}}
 `;
