@@ -106,7 +106,7 @@ export async function planTakeover(
   const newWitnesses = lookups.flatMap((lookup) => (lookup.status === 'fulfilled' ? [lookup.value] : []));
   checkNewWitnesses(newWitnesses);
 
-  const newestSequence = findNewestArchivedSequence(signer, options.survivingArchives, state);
+  const { newestSequence, addedSiteNames } = inspectArchives(signer, options.survivingArchives, state);
 
   const chainStore = new ChainStore(signer, nodes, state.site);
   await Promise.all(nodes.clients.map((client) => chainStore.checkWriteAccess(client)));
@@ -116,7 +116,8 @@ export async function planTakeover(
   const mayBeRunning = isFenced || options.ignoredPreconditions.includes('running-witnesses');
   if (!mayBeRunning) await retryBriefly(() => checkWitnessesAreLost(state, options));
 
-  const otherSiteNames = states.map(({ site }) => site).filter((name) => name !== state.site);
+  const knownSiteNames = states.map(({ site }) => site);
+  const otherSiteNames = [...knownSiteNames, ...addedSiteNames].filter((name) => name !== state.site);
   const otherSites = await retryBriefly(() => findOtherSites(dependencies, otherSiteNames));
   const recordedFences = otherSites.flatMap(({ report }) => findFence(report, state) ?? []);
   const lostEpoch = chooseLostEpoch(state, recordedFences, successorKey, options);
@@ -150,15 +151,16 @@ function chooseLostEpoch(
 }
 
 /**
- * Returns the number of the last archived entry that continues the chain, or that of the chain's head.
+ * Reads the archived entries that continue the chain.
  *
+ * @returns The number of the last such entry, or else of the chain's head, and the sites that those entries add.
  * @throws If a directory is not an archive of the site, or has a damaged file.
  */
-function findNewestArchivedSequence(
+function inspectArchives(
   signer: LedgerSigner,
   archives: readonly string[],
   { site, head }: SiteState,
-): number {
+): { readonly newestSequence: number; readonly addedSiteNames: readonly string[] } {
   const wrongDirectory = archives.find((directory) => !hasArchiveFiles(directory, site));
   if (wrongDirectory !== undefined)
     throw new Error(
@@ -167,9 +169,15 @@ function findNewestArchivedSequence(
     );
 
   let newestSequence = head.sequence;
+  const addedSiteNames: string[] = [];
   const position = { site, sequence: head.sequence + 1, previous: head.hash };
-  for (const entry of readArchivedContinuation(signer, archives, position)) newestSequence = entry.sequence;
-  return newestSequence;
+  for (const { sequence, operations } of readArchivedContinuation(signer, archives, position)) {
+    newestSequence = sequence;
+    const [operation] = operations;
+    if (operation?.type === 'order' && operation.order.type === 'add-site')
+      addedSiteNames.push(operation.order.name);
+  }
+  return { newestSequence, addedSiteNames };
 }
 
 async function readSiteStates(

@@ -145,6 +145,7 @@ export class Takeover {
       throw new Error(
         `Somebody else has recovered ${state.site} in the meantime, with the key ${state.key}.`,
       );
+    checkAddedSitesAreFenced(plan, state);
 
     await service.importArchives();
     const obstacle = (await this.#findMissingEntries(state)) ?? this.#findMissingExchanges(plan, state);
@@ -257,6 +258,17 @@ export class Takeover {
       await sleep(RETRY_DELAY_MS);
     }
   }
+}
+
+/** @throws If entries that have arrived since the plan was made add a site, which may have drawn money too. */
+function checkAddedSitesAreFenced({ otherSites }: NeededTakeover, state: SiteState): void {
+  const addedNames = state.added.map(({ order }) => order.name);
+  const unfencedName = addedNames.find((name) => !otherSites.some(({ report }) => report.name === name));
+  if (unfencedName === undefined) return;
+
+  throw new Error(
+    `${state.site} has added the site ${unfencedName}. Add a process of it to --other-sites.\n${REPEAT_ADVICE}`,
+  );
 }
 
 /** A failure of the nodes may pass, so it is retried like any other obstacle. */

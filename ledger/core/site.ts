@@ -623,7 +623,19 @@ export class Site {
 
     this.books.set(site, book);
     if (book === this.book) this.#highestSeenSequence = 0;
+    this.#removeAbandonedSites(currentState, book.state);
     this.#handleBookAdvanced(book, null);
+  }
+
+  /**
+   * Forgets the sites that were added only on a branch that a takeover has abandoned. Their money came from that
+   * branch, so their own processes must stop paying too.
+   */
+  #removeAbandonedSites(oldState: SiteState, newState: SiteState): void {
+    for (const { order, signature } of oldState.added) {
+      const isKept = newState.added.some((added) => added.signature === signature);
+      if (!isKept) this.books.delete(order.name);
+    }
   }
 
   /**
