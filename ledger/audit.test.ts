@@ -1,3 +1,4 @@
+import type { KeyObject } from 'node:crypto';
 import { createArchiveFile, isGenuineArchiveFile } from './archive.ts';
 import { auditLedger } from './audit.ts';
 import type { Entry, Operation } from './core/schema.ts';
@@ -138,6 +139,59 @@ describe('a chain that was recovered after its first entry', () => {
   });
 });
 
+describe('a chain with rival branches', () => {
+  const [first, second, third] = chain('north', [[paid('1', 1)], [paid('2', 2)], [paid('3', 4)]]) as [
+    Entry,
+    Entry,
+    Entry,
+  ];
+  const rivalKey = generatePrivateKey();
+  const append = ({ sequence, hash }: Entry, operation: Operation, key: KeyObject, time = TIME): Entry => {
+    const position = { site: 'north', sequence: sequence + 1, previous: hash };
+    return keys.sealEntry({ ...position, time, key: derivePublicKey(key), operations: [operation] }, key);
+  };
+  const recover = (last: Entry, key: KeyObject, { epoch = 1, number = 1, time = TIME } = {}): Entry => {
+    const config = { public_key: derivePublicKey(key), witnesses: ['d', 'e', 'f'] };
+    const order = { type: 'recover', site: 'north', number, epoch, after: last.hash, ...config };
+    return append(last, { type: 'order', ...keys.signOrder(order, PRIVATE.operator) }, key, time);
+  };
+
+  it('abandons a takeover that a higher epoch has replaced, even if its clock was ahead', () => {
+    const replaced = recover(second, rivalKey, { time: TIME + 1 });
+    const whole = [first, recover(first, PRIVATE.stranger, { epoch: 2 })];
+    const abandoned = [second, replaced, append(replaced, paid('4', 8), rivalKey)];
+
+    const result = audited([first, ...abandoned, ...whole], { whole });
+
+    expect(result).toMatchObject({ violations: [], settled: 1, abandoned: 3 });
+  });
+
+  it('abandons a recovery that the repeated command has replaced after later entries', () => {
+    const interrupted = recover(first, PRIVATE.stranger);
+    const whole = [first, second, third, recover(third, PRIVATE.stranger, { time: TIME + 1 })];
+
+    const result = audited([first, interrupted, ...whole], { whole });
+
+    expect(result).toMatchObject({ violations: [], settled: 3, abandoned: 1 });
+  });
+
+  it('keeps both recoveries if the second continues the first', () => {
+    const firstRecovery = recover(first, rivalKey);
+    const whole = [first, firstRecovery, recover(firstRecovery, PRIVATE.stranger, { epoch: 2, number: 2 })];
+
+    expect(audited(whole)).toMatchObject({ violations: [], entries: 3, abandoned: 0 });
+  });
+
+  it('abandons the entry that the lost site chose instead of the last kept entry', () => {
+    const adoptedVote = append(first, paid('5', 16), PRIVATE.north);
+    const whole = [first, adoptedVote, recover(adoptedVote, PRIVATE.stranger)];
+
+    const result = audited([first, second, third, ...whole], { whole });
+
+    expect(result).toMatchObject({ violations: [], settled: 2, abandoned: 2 });
+  });
+});
+
 it('takes an archive file only if it holds the entries that its name promises', async () => {
   const file = await createArchiveFile('north', NORTH);
   const other = await createArchiveFile('north', chain('north', [[paid('9', 1)]], 'stranger'));
@@ -210,6 +264,31 @@ it('takes no checkpoint from a key that it knows to be replaced', () => {
     keys.findLatestCheckpoint([{ ...byOld, authority }], { site: 'north', authority }),
     keys.findLatestCheckpoint([byNew, byOld], { site: 'north', authority: null }),
   ]).toEqual(['old', null, null, 'new']);
+});
+
+it('ranks the keys of checkpoints by their epoch, and then by the number of their order', () => {
+  const createCheckpoint = (name: string, orderFields: object) => {
+    const key = generatePrivateKey();
+    const config = { site: 'north', public_key: derivePublicKey(key), witnesses: ['a', 'b', 'c'] };
+    const authority = keys.signOrder({ ...config, ...orderFields }, PRIVATE.operator);
+    const payload = JSON.stringify(name);
+    return { payload, signature: keys.sign('checkpoint', payload, key), authority };
+  };
+  const abandoned = createCheckpoint('abandoned', { type: 'configure', number: 5 });
+  const recovered = createCheckpoint('recovered', {
+    type: 'recover',
+    number: 1,
+    epoch: 1,
+    after: keys.genesisHash,
+  });
+  const configured = createCheckpoint('configured', { type: 'configure', number: 2, epoch: 1 });
+
+  expect([
+    keys.findLatestCheckpoint([recovered, abandoned], { site: 'north', authority: null }),
+    keys.findLatestCheckpoint([recovered], { site: 'north', authority: abandoned.authority }),
+    keys.findLatestCheckpoint([configured, recovered, abandoned], { site: 'north', authority: null }),
+    keys.findLatestCheckpoint([abandoned], { site: 'north', authority: recovered.authority }),
+  ]).toEqual(['recovered', 'recovered', 'configured', null]);
 });
 
 function chain(

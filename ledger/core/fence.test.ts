@@ -1,6 +1,9 @@
 /** The fence that the operator puts around a lost site, in virtual time. */
 import { keyOf, World } from '../test/support/ledger-world.ts';
+import type { Book } from './book.ts';
+import { Draft } from './draft.ts';
 import { FINAL_BALLOT } from './proposer.ts';
+import { Order, type Entry } from './schema.ts';
 import { getChannel, hasAllExchangesOfPeer, type SiteState } from './state.ts';
 
 const NORTH = 0;
@@ -79,6 +82,57 @@ it('notices a chain that lacks a grant or a request on which the other site has 
     hasAllExchangesOfPeer(beforeRequest, getState(world, SOUTH)),
     hasAllExchangesOfPeer(getState(world, NORTH), getState(world, SOUTH)),
   ]).toEqual([false, true, false, true]);
+});
+
+it('follows the higher epoch if two recoveries stand at the same position', () => {
+  const world = new World();
+  world.pay(NORTH, 1);
+  const lastEntry = world.chains.get('north')?.at(-1) as Entry;
+  const createRecovery = (epoch: number): Entry => {
+    const key = keyOf(`epoch${epoch}`);
+    const config = { public_key: key, witnesses: ['n3', 'n4', 'n5'], epoch };
+    const order = Order.parse({
+      type: 'recover',
+      site: 'north',
+      number: 1,
+      after: lastEntry.hash,
+      ...config,
+    });
+    const operations = [{ type: 'order', order, signature: '' }] as const;
+    return { ...lastEntry, sequence: 2, previous: lastEntry.hash, hash: `hash${epoch}`, key, operations };
+  };
+
+  const entries = [lastEntry, createRecovery(1), createRecovery(2)];
+  world.step(world.process(SOUTH), { type: 'read', site: 'north', entries });
+
+  expect(world.process(SOUTH).books.get('north')?.state).toMatchObject({ epoch: 2, key: keyOf('epoch2') });
+});
+
+it.each([
+  ['recover', 4, null],
+  ['recover', 2, 'the order must name an epoch after 2'],
+  ['recover', undefined, 'the order must name an epoch after 2'],
+  ['configure', 2, null],
+  ['configure', 1, 'the order must name the epoch 2'],
+  ['configure', 3, 'the order must name the epoch 2'],
+  ['configure', undefined, 'the order must name the epoch 2'],
+])('checks an order `%s` that names the epoch %s, after a takeover into epoch 2', (type, epoch, problem) => {
+  const world = new World();
+  world.pay(NORTH, 1);
+  const draft = new Draft(world.process(NORTH).book as Book, 0);
+  const addOrder = (fields: object): string | null => {
+    const order = Order.parse({ site: 'north', number: draft.state.orders + 1, ...fields });
+    return draft.add({ type: 'order', order, signature: '' });
+  };
+  const createConfig = (keyName: string) => ({ public_key: keyOf(keyName), witnesses: ['n3', 'n4', 'n5'] });
+  const after = draft.state.head.hash;
+  addOrder({ type: 'recover', after, epoch: 2, ...createConfig('new') });
+  // A recovery without an epoch would begin the epoch of its number, which this order raises to 3.
+  addOrder({ type: 'open-accounts', names: ['caio'] });
+
+  const position = type === 'recover' ? { after } : {};
+  expect(addOrder({ type, epoch, ...position, ...createConfig('newer') })).toBe(problem);
+  expect(draft.state.epoch).toBe(problem === null ? epoch : 2);
 });
 
 function getState(world: World, processIndex: number): SiteState {

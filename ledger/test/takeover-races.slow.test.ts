@@ -1,0 +1,678 @@
+/**
+ * The takeover of a lost site, at the worst moments: the command is killed, a rival takeover runs, or the lost site
+ * returns. The tests run in virtual time on nodes in memory. ./takeover.slow.test.ts runs the command on real nodes.
+ */
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { readArchivedLines } from '../archive.ts';
+import { computeAccounts } from '../core/balances.ts';
+import { parseEntryHeader, SealedEntry, sum } from '../core/schema.ts';
+import type { LedgerProcess, TakeoverCommand, Write } from './support/memory-ledger.ts';
+import { runInVirtualTime, sleep, waitFor } from './support/virtual-time.ts';
+
+const { MemoryLedger } = await import('./support/memory-ledger.ts');
+type Ledger = InstanceType<typeof MemoryLedger>;
+
+/** The data centre of the north has n1 and n2. Both sites share the witness n5. */
+const NORTH_NODES = ['n1', 'n2', 'n5'];
+const SOUTH_NODES = ['n3', 'n4', 'n5'];
+const SPARE_NODES = ['n6', 'n7', 'n8'];
+const LOST_NODES = ['n1', 'n2'];
+const SURVIVING_NODES = [...SOUTH_NODES, ...SPARE_NODES];
+const ALL_NODES = [...LOST_NODES, ...SURVIVING_NODES];
+/** The command takes over the north on the south's nodes, unless a test says otherwise. */
+const SUCCESSOR = { site: 'north', directory: 'successor', nodes: SOUTH_NODES };
+const NEVER = new Promise<never>(() => {});
+
+/** Recognises the first write of each step of a takeover into epoch 1. */
+const TAKEOVER_STEPS = {
+  'closes the registers': ({ key }: Write) => key.includes('/register/0/'),
+  'takes its first ballot': ({ key }: Write) => key.includes('/register/1/'),
+  'proposes the recovery': ({ key, isVote }: Write) => key.includes('/register/1/') && isVote,
+  'stores its checkpoint': ({ key }: Write) => key.includes('/checkpoint/slot/'),
+  'announces its checkpoint': ({ key }: Write) => key.endsWith('/entry/checkpoint'),
+};
+type TakeoverStep = keyof typeof TAKEOVER_STEPS;
+
+describe('two takeovers of one site', () => {
+  itInVirtualTime('create no money if the first returns with the longer chain', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    loseForGood(ledger, north);
+    const first = await takeOver({
+      directory: 'first',
+      nodes: SPARE_NODES,
+      beforeWrite: atStep('takes its first ballot', () => ledger.lattice.partition(SOUTH_NODES, SPARE_NODES)),
+    });
+    expect(await first.pay(900, { to: 'caio' })).toBe('settled');
+    await payCentavos(first, 12);
+
+    await expect(takeOver()).rejects.toThrow('Another takeover of north has begun');
+    const second = await takeOver({ ignore: ['other-takeover'] });
+    expect([first.getState().epoch, second.getState().epoch]).toEqual([1, 2]);
+    await waitFor(() => expect(south.getState('north').epoch).toBe(2));
+    expect(await south.pay(1_996)).toBe('settled');
+
+    ledger.lattice.partition(SURVIVING_NODES);
+    await waitForStatus(first, 'fenced');
+    expect(await south.pay(900, { from: 'caio' })).toBe('rejected');
+    await expectSoundAfterRestart(ledger, [second, south], ['first', 'successor']);
+  });
+
+  itInVirtualTime('leave only the later one serving if they run at the same time', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    north.kill();
+    const ignore = ['running-witnesses', 'other-takeover'] as const;
+
+    const [first, second] = await raceTakeovers((options) => takeOver({ ...options, ignore }));
+
+    await waitForStatus(first, 'fenced');
+    expect([await first.pay(996), await second.pay(996)]).toEqual(['fenced', 'settled']);
+    await expectSoundAfterRestart(ledger, [second, south], ['first', 'successor']);
+  });
+
+  itInVirtualTime('stop as forked if no other site could tell them apart', async () => {
+    const ledger = new MemoryLedger(newDirectory(), ALL_NODES, { north: NORTH_NODES });
+    const north = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
+    await payCentavos(north, 4);
+    loseForGood(ledger, north);
+    ledger.lattice.partition(SOUTH_NODES, SPARE_NODES);
+    const command = { ...SUCCESSOR, otherSites: [] };
+    const first = await ledger.takeOver({ ...command, directory: 'first', nodes: SPARE_NODES });
+    const second = await ledger.takeOver(command);
+
+    ledger.lattice.partition(SURVIVING_NODES);
+
+    await waitFor(() => expect([first.status, second.status]).toEqual(['forked', 'forked']));
+    expect([await first.pay(996), await second.pay(996)]).toEqual(['forked', 'forked']);
+  });
+});
+
+describe('a lost site that returns', () => {
+  const moments = Object.keys(TAKEOVER_STEPS).flatMap((step) => [
+    { step: step as TakeoverStep, isKilled: false },
+    { step: step as TakeoverStep, isKilled: true },
+  ]);
+  for (const { step, isKilled } of moments) {
+    const title = `far ahead, as the command ${step}${isKilled ? ' and is killed' : ''}, is fenced off`;
+    itInVirtualTime(title, async () => {
+      const { ledger, north, south, takeOver } = await startTwoSites();
+      expect(await south.pay(1_200)).toBe('settled');
+      cutOffNorth(ledger);
+      // The south's request for money stays open throughout the takeover.
+      void south.pay(400);
+      await payUntilRemoved(ledger, north, 'n1', 6);
+
+      const beforeWrite = atStep(step, (command) => {
+        ledger.lattice.heal();
+        if (isKilled) command.kill();
+      });
+      const firstRun = await takeOver({ beforeWrite });
+      // The lost site's nodes are back, and nothing shows that a takeover has begun before its first write.
+      const successor = isKilled ? await takeOver({ ignore: ['running-witnesses'] }) : firstRun;
+
+      await waitForStatus(north, 'fenced');
+      expect(await successor.pay(1_100, { from: 'bia', to: 'caio' })).toBe('settled');
+      await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
+    });
+  }
+
+  for (const nodes of [SOUTH_NODES, [...SOUTH_NODES, ...LOST_NODES]]) {
+    itInVirtualTime(`does not keep the successor from starting on ${nodes.join(' ')}`, async () => {
+      const { ledger, north, south, takeOver } = await startTwoSites();
+      cutOffNorth(ledger);
+      await payUntilRemoved(ledger, north, 'n1', 4);
+      // With --no-serve, the command exits at once.
+      (await takeOver()).kill();
+      const { archivePath } = ledger.getDirectory('successor');
+      const archivedEntries = [...readArchivedLines([archivePath], 'north')].filter((line) => line !== '');
+      expect(archivedEntries).toHaveLength(5);
+
+      ledger.lattice.heal();
+      expect(listStoredSequences(ledger, 'n3')).not.toContain(3);
+
+      const successor = await startServing(ledger, { ...SUCCESSOR, nodes });
+      expect(successor.getBook().shares.get('ana')).toBe(996);
+      await expectSound(ledger, [successor, south], ['successor']);
+    });
+  }
+
+  itInVirtualTime('makes a successor without its archive report the missing entry, not a fence', async () => {
+    const { ledger, north, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await payUntilRemoved(ledger, north, 'n1', 4);
+    (await takeOver()).kill();
+    rmSync(ledger.getDirectory('successor').archivePath, { recursive: true });
+
+    ledger.lattice.heal();
+    const successor = ledger.serve(SUCCESSOR);
+
+    await waitForStatus(successor, 'incomplete');
+    expect(successor.service.status).toMatchObject({ reason: expect.stringContaining('Entry 1 of north') });
+  });
+
+  itInVirtualTime('does not win with a key that it was given while it was cut off', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await ledger.order(north, { type: 'open-accounts', names: ['dora'] });
+    const newKey = ledger.getDirectory('north').writeKey();
+    await ledger.order(north, { type: 'configure', public_key: newKey, witnesses: NORTH_NODES });
+    await payUntilCheckpoint(ledger, north);
+    const successor = await takeOver();
+    await payUntilRemoved(ledger, successor, 'n3', 2);
+
+    ledger.lattice.heal();
+
+    await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
+  });
+
+  itInVirtualTime(
+    'says that it is fenced off, even after the successor has changed its witnesses',
+    async () => {
+      const { ledger, north, takeOver } = await startTwoSites();
+      cutOffNorth(ledger);
+      const successor = await takeOver({ nodes: [...SOUTH_NODES, 'n6'] });
+      const { key } = successor.getState();
+      const witnesses = ['n4', 'n5', 'n6'];
+      await ledger.order(successor, { type: 'configure', public_key: key, epoch: 1, witnesses });
+
+      ledger.lattice.heal();
+
+      await waitFor(() => expect(north.getState().witnesses).toEqual(witnesses));
+      expect(north.status).toBe('fenced');
+    },
+  );
+
+  itInVirtualTime("leaves the successor's backlog on the nodes", async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    const successor = await takeOver();
+    ledger.lattice.heal();
+    await waitForStatus(north, 'fenced');
+    const oldArchive = ledger.getDirectory('north').archivePath;
+    const oldFiles = readdirSync(oldArchive);
+
+    // A file in the place of the directory makes every write to the archive fail.
+    const { archivePath } = ledger.getDirectory('successor');
+    rmSync(archivePath, { recursive: true });
+    writeFileSync(archivePath, '');
+    await payUntilRemoved(ledger, successor, 'n3', 9);
+    expect(successor.service.archiveAlarm).not.toBeNull();
+    rmSync(archivePath);
+    await waitFor(() => expect(successor.service.archiveAlarm).toBeNull());
+
+    expect(readdirSync(oldArchive)).toEqual(oldFiles);
+    await expectSound(ledger, [successor, south], ['north', 'successor']);
+  });
+
+  itInVirtualTime('stops at a closed register, even if no other site has a fence', async () => {
+    const ledger = new MemoryLedger(newDirectory(), ALL_NODES, { north: NORTH_NODES });
+    const north = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
+    cutOffNorth(ledger);
+    const beforeWrite = atStep('takes its first ballot', (command) => command.kill());
+    await ledger.takeOver({ ...SUCCESSOR, otherSites: [], beforeWrite });
+
+    ledger.lattice.heal();
+
+    await waitForStatus(north, 'fenced');
+    expect(north.getState().epoch).toBe(0);
+  });
+});
+
+describe('a command that ends early', () => {
+  itInVirtualTime('has published the recovery before it reports success', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    loseForGood(ledger, north);
+    const isRecoveryPublication = ({ key }: Write): boolean => key.includes('/ring/000005/');
+    const beforeWrite = (write: Write) => (isRecoveryPublication(write) ? sleep(1_000) : undefined);
+
+    (await takeOver({ beforeWrite })).kill();
+
+    expect(listStoredSequences(ledger, 'n3')).toContain(5);
+    await expectSound(ledger, [await startServing(ledger, SUCCESSOR), south], ['successor']);
+  });
+
+  itInVirtualTime('has granted no money on a recovery that its repetition replaces', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await payUntilRemoved(ledger, north, 'n1', 5);
+    void south.pay(1_200);
+    await waitFor(() => expect(south.getState().channels).toMatchObject([{ requests: [{ number: 1 }] }]));
+
+    // The checkpoint is so slow that the new process has the time to respond to the request.
+    const beforeWrite = async (write: Write, command: LedgerProcess): Promise<void> => {
+      if (!TAKEOVER_STEPS['stores its checkpoint'](write)) return;
+      await sleep(3_000);
+      command.kill();
+    };
+    await takeOver({ beforeWrite });
+    expect(south.getState('north')).toMatchObject({ epoch: 1, head: { sequence: 5 } });
+
+    ledger.lattice.heal();
+    const successor = await takeOver();
+
+    expect(successor.getState().head.sequence).toBeGreaterThan(6);
+    await waitFor(() => expect(south.getState().channels).toMatchObject([{ credited: 1 }]));
+    await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
+  });
+
+  itInVirtualTime('does not mistake its own first recovery for a fork', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    // The north removes only its first three entries. The repetition then continues after a checkpoint, and still
+    // remembers the north's entry 5, in whose place the first recovery stands.
+    await waitUntilDeadlinesPass(north);
+    await payCentavos(north, 14);
+    await waitFor(() => expect(listStoredSequences(ledger, 'n1')).not.toContain(1));
+    await takeOver({ beforeWrite: atStep('stores its checkpoint', (command) => command.kill()) });
+    ledger.lattice.heal();
+
+    const successor = await takeOver();
+    expect(successor.getBook().entries[0]?.sequence).toBe(4);
+    expect(successor.getState().head.sequence).toBe(19);
+
+    // The process repairs a deleted entry only if it has compared its entries with the nodes, and found no fork.
+    ledger.lattice.deleteKeys('n3', /^ledger\/north\/.*\/ring\/000007\//);
+    await waitFor(() => expect(listStoredSequences(ledger, 'n3')).toContain(7));
+    await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
+  });
+});
+
+describe('the search for the newest entries', () => {
+  itInVirtualTime('refuses a directory that is not an archive, before it fences anything off', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await payUntilCheckpoint(ledger, north);
+    loseForGood(ledger, north);
+    const { path, archivePath } = ledger.getDirectory('north');
+
+    await expect(takeOver({ archives: [path] })).rejects.toThrow('it is not an archive of north');
+    expect(south.getState().fences).toBeUndefined();
+
+    const successor = await takeOver({ archives: [archivePath] });
+    expect(successor.getState().head.sequence).toBeGreaterThan(6);
+    await expectSound(ledger, [successor, south], ['successor']);
+  });
+
+  itInVirtualTime(
+    'gives up a later checkpoint without its entries only if the operator says so',
+    async () => {
+      const { ledger, north, south, takeOver } = await startTwoSites();
+      cutOffNorth(ledger);
+      await payUntilCheckpoint(ledger, north);
+      ledger.lattice.holdBackKeys(/\/(ring|register)\//);
+      ledger.lattice.heal();
+      loseForGood(ledger, north);
+      ledger.lattice.releaseKeys();
+
+      await expect(takeOver()).rejects.toThrow('after entry 4, add `--ignore later-checkpoint`');
+      const successor = await takeOver({ ignore: ['later-checkpoint'] });
+
+      expect(successor.getBook().shares.get('ana')).toBe(996);
+      await expectSound(ledger, [successor, south], ['north', 'successor']);
+    },
+  );
+
+  itInVirtualTime('imports an archive into fewer nodes than a majority of the lost witnesses', async () => {
+    const lostNodes = [...LOST_NODES, ...SPARE_NODES, 'n9'];
+    const witnesses = [...lostNodes, 'n5'];
+    const ledger = new MemoryLedger(newDirectory(), [...ALL_NODES, 'n9'], { north: witnesses });
+    const north = await startServing(ledger, { site: 'north', nodes: witnesses });
+    ledger.lattice.partition(lostNodes, SOUTH_NODES);
+    await payCentavos(north, 3);
+    await waitFor(() => expect(listCheckpointNames(ledger, 'n1')).toHaveLength(1));
+
+    const archives = [ledger.getDirectory('north').archivePath];
+    const successor = await ledger.takeOver({ ...SUCCESSOR, otherSites: [], archives });
+
+    expect(successor.getBook().shares.get('ana')).toBe(997);
+  });
+
+  itInVirtualTime('waits for a grant that the other site has credited', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    ledger.lattice.partition([...LOST_NODES, ...SOUTH_NODES], SPARE_NODES);
+    expect(await south.pay(1_996)).toBe('settled');
+    ledger.lattice.holdBackKeys(/^ledger\/north\//);
+    loseForGood(ledger, north);
+
+    await expect(takeOver({ nodes: SPARE_NODES })).rejects.toThrow('south has exchanged money with entries');
+    ledger.lattice.releaseKeys();
+    const successor = await takeOver({ nodes: SPARE_NODES });
+
+    expect(await successor.pay(1)).toBe('rejected');
+    await expectSound(ledger, [successor, south], ['successor']);
+  });
+
+  itInVirtualTime("keeps a settled payment that only the witnesses' votes have", async () => {
+    const isLastPublication = ({ key }: Write): boolean => key.includes('/ring/000005/');
+    const { ledger, north, south, takeOver } = await startTwoSites((write) =>
+      isLastPublication(write) ? NEVER : undefined,
+    );
+    expect(await north.pay(77, { to: 'caio' })).toBe('settled');
+    loseForGood(ledger, north);
+
+    const successor = await takeOver();
+
+    expect(successor.getBook().shares.get('caio')).toBe(77);
+    await expectSound(ledger, [successor, south], ['successor']);
+  });
+
+  itInVirtualTime(
+    'may keep a vote that the lost site has replaced, and the audit is still sound',
+    async () => {
+      let reachesOwnNodes = true;
+      const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
+        isVote && !reachesOwnNodes && LOST_NODES.includes(node) ? NEVER : undefined,
+      );
+      reachesOwnNodes = false;
+      void north.pay(77, { to: 'caio' });
+      await waitFor(() =>
+        expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('caio'),
+      );
+      north.kill();
+      cutOffNorth(ledger);
+      await payUntilCheckpoint(ledger, await startServing(ledger, { site: 'north', nodes: NORTH_NODES }));
+
+      const successor = await takeOver();
+
+      expect(await successor.pay(77, { from: 'caio' })).toBe('settled');
+      await expectSound(ledger, [successor, south], ['north', 'successor']);
+    },
+  );
+});
+
+describe('a ledger with an added site', () => {
+  itInVirtualTime('needs both other sites to take over the site that has added it', async () => {
+    const { ledger, north, south, west, takeOver } = await startThreeSites();
+    cutOffNorth(ledger);
+    await payUntilRemoved(ledger, north, 'n1', 5);
+
+    await expect(takeOver()).rejects.toThrow('No process of the site west responds');
+    const successor = await takeOver({ otherSites: [south, west] });
+    ledger.lattice.heal();
+
+    await waitForStatus(north, 'fenced');
+    await waitFor(() => expect(west.getState('north').epoch).toBe(1));
+    expect(await west.pay(1_896)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, south, west], ['north', 'successor']);
+  });
+
+  itInVirtualTime('replaces a takeover that has left its fence at only one site', async () => {
+    const { ledger, north, south, west, takeOver } = await startThreeSites();
+    loseForGood(ledger, north);
+    const rivalFence = {
+      lost_site: 'north',
+      lost_epoch: 0,
+      successor_key: ledger.getDirectory('first').writeKey(),
+    };
+    await ledger.order(west, { type: 'fence', ...rivalFence });
+    const otherSites = [south, west];
+
+    await expect(takeOver({ otherSites })).rejects.toThrow('Another takeover of north has begun');
+    const successor = await takeOver({ otherSites, ignore: ['other-takeover'] });
+
+    expect(await successor.pay(1_896)).toBe('settled');
+    await expectSound(ledger, [successor, south, west], ['successor']);
+  });
+
+  itInVirtualTime('takes over the added site, with the money that it has drawn', async () => {
+    const { ledger, north, south, west, takeOver } = await startThreeSites();
+    const sharesBeforeCut = new Map(west.getBook().shares);
+    ledger.lattice.partition([...LOST_NODES, ...SOUTH_NODES], SPARE_NODES);
+    await payUntilRemoved(ledger, west, 'n6', 2);
+
+    const successor = await takeOver({ site: 'west', otherSites: [north, south] });
+    expect(successor.getBook().shares).toEqual(sharesBeforeCut);
+    ledger.lattice.heal();
+
+    await waitForStatus(west, 'fenced');
+    await expectSound(ledger, [successor, north, south], ['north', 'successor']);
+    expect(await south.pay(1_896)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, north, south], ['north', 'west', 'successor']);
+  });
+});
+
+describe('a site that the lost site has added while it was cut off', () => {
+  itInVirtualTime('stops paying with abandoned money when it reads the takeover', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    const west = await addWestBehindCut(ledger, north);
+    expect(await west.pay(1)).toBe('settled');
+    const successor = await takeOver();
+
+    ledger.lattice.heal();
+
+    await waitFor(() => expect(west.getState('north').epoch).toBe(1));
+    expect(await west.pay(1)).toBe('starting');
+    await expectSound(ledger, [successor, south], ['north', 'successor']);
+  });
+
+  itInVirtualTime('must get a fence too, if an archive has the order that adds it', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    const west = await addWestBehindCut(ledger, north);
+    await payUntilCheckpoint(ledger, north);
+    // The archive ends before the grant of this money.
+    expect(await west.pay(900)).toBe('settled');
+    north.kill();
+    const archives = [ledger.getDirectory('north').archivePath];
+
+    await expect(takeOver({ archives })).rejects.toThrow('No process of the site west responds');
+    expect(south.getState().fences).toBeUndefined();
+    ledger.lattice.partition(SURVIVING_NODES);
+    const successor = await takeOver({ archives, otherSites: [south, west] });
+
+    await expectSound(ledger, [successor, south, west], ['successor']);
+  });
+
+  itInVirtualTime('must get a fence too, if the order that adds it arrives during the takeover', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    const west = await addWestBehindCut(ledger, north);
+    const beforeWrite = atStep('closes the registers', () => ledger.lattice.heal());
+
+    await expect(takeOver({ beforeWrite })).rejects.toThrow('north has added the site west');
+    const successor = await takeOver({ otherSites: [south, west] });
+
+    await expectSound(ledger, [successor, south, west], ['successor']);
+  });
+});
+
+describe('a site that has been taken over', () => {
+  itInVirtualTime('is taken over again, and both lost processes stop when they return', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await payUntilRemoved(ledger, north, 'n1', 5);
+    const first = await takeOver({ directory: 'first', nodes: ['n6', 'n7', 'n5'] });
+    await waitFor(() => expect(south.getState('north').epoch).toBe(1));
+    expect(await south.pay(1_200)).toBe('settled');
+    ledger.lattice.partition(LOST_NODES, SOUTH_NODES, SPARE_NODES);
+    await payUntilRemoved(ledger, first, 'n6', 7);
+
+    const second = await takeOver();
+    expect(second.getState().epoch).toBe(2);
+    ledger.lattice.heal();
+
+    await waitFor(() => expect([north.status, first.status]).toEqual(['fenced', 'fenced']));
+    expect(await second.pay(796)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [second, south], ['north', 'first', 'successor']);
+  });
+
+  itInVirtualTime('is not taken over again while its new witnesses are running', async () => {
+    const { ledger, north, takeOver } = await startTwoSites();
+    loseForGood(ledger, north);
+    const successor = await takeOver();
+
+    await expect(takeOver({ directory: 'other' })).rejects.toThrow('does not seem to be lost');
+    expect(await successor.pay(1)).toBe('settled');
+  });
+});
+
+function itInVirtualTime(title: string, test: () => Promise<void>): void {
+  it(title, () => runInVirtualTime(test));
+}
+
+/** Starts the north and the south. The north's chain has four payments of 1 centavo, and a checkpoint after three. */
+async function startTwoSites(beforeWriteOfNorth: (write: Write) => unknown = () => {}) {
+  const ledger = new MemoryLedger(newDirectory(), ALL_NODES, { north: NORTH_NODES, south: SOUTH_NODES });
+  const [north, south] = await Promise.all([
+    startServing(ledger, { site: 'north', nodes: NORTH_NODES, beforeWrite: beforeWriteOfNorth }),
+    startServing(ledger, { site: 'south', nodes: SOUTH_NODES }),
+  ]);
+  await payCentavos(north, 4);
+  await waitFor(() => expect(south.getState('north').head.sequence).toBe(4));
+
+  const takeOver = (options: Partial<TakeoverCommand> = {}) =>
+    ledger.takeOver({ ...SUCCESSOR, otherSites: [south], ...options });
+  return { ledger, north, south, takeOver };
+}
+
+/** Adds the west on the spare nodes. It draws money from both other sites, and pays 100 centavos. */
+async function startThreeSites() {
+  const twoSites = await startTwoSites();
+  const { ledger, north, south } = twoSites;
+  const west = await addWest(ledger, north);
+  expect(await west.pay(100)).toBe('settled');
+  await waitFor(() => expect(west.getState().channels).toMatchObject([{ credited: 1 }, { credited: 1 }]));
+  await expectSound(ledger, [north, south, west], []);
+  return { ...twoSites, west };
+}
+
+/** Cuts the north off together with the spare nodes, and adds the west on those nodes. */
+async function addWestBehindCut(ledger: Ledger, north: LedgerProcess): Promise<LedgerProcess> {
+  ledger.lattice.partition([...LOST_NODES, ...SPARE_NODES], SOUTH_NODES);
+  return addWest(ledger, north);
+}
+
+async function addWest(ledger: Ledger, north: LedgerProcess): Promise<LedgerProcess> {
+  const key = ledger.getDirectory('west').writeKey();
+  await ledger.order(north, { type: 'add-site', name: 'west', public_key: key, witnesses: SPARE_NODES });
+  return startServing(ledger, { site: 'west', nodes: SPARE_NODES });
+}
+
+async function startServing(ledger: Ledger, options: Parameters<Ledger['serve']>[0]): Promise<LedgerProcess> {
+  const process = ledger.serve(options);
+  await waitForStatus(process, 'serving');
+  return process;
+}
+
+/** The north's data centre goes on working, but nobody else can reach it. */
+function cutOffNorth({ lattice }: Ledger): void {
+  lattice.partition(LOST_NODES, SURVIVING_NODES);
+}
+
+function loseForGood({ lattice }: Ledger, north: LedgerProcess): void {
+  north.kill();
+  lattice.partition(SURVIVING_NODES);
+}
+
+/** Returns a `beforeWrite` function that performs the action once, when the command begins the step. */
+function atStep(step: TakeoverStep, action: (command: LedgerProcess) => void) {
+  let hasActed = false;
+  return (write: Write, command: LedgerProcess): void => {
+    if (hasActed || !TAKEOVER_STEPS[step](write)) return;
+    hasActed = true;
+    action(command);
+  };
+}
+
+/** Runs two commands on different nodes, so that both propose their recovery at the same moment. */
+async function raceTakeovers(takeOver: (options: Partial<TakeoverCommand>) => Promise<LedgerProcess>) {
+  const firstProposal = Promise.withResolvers<LedgerProcess>();
+  const secondProposal = Promise.withResolvers<void>();
+
+  const firstCommand = takeOver({
+    directory: 'first',
+    nodes: SPARE_NODES,
+    beforeWrite: async ({ isVote }, command) => {
+      if (!isVote) return;
+      firstProposal.resolve(command);
+      await secondProposal.promise;
+    },
+  });
+  const first = await firstProposal.promise;
+  const secondCommand = takeOver({ beforeWrite: ({ isVote }) => isVote && secondProposal.resolve() });
+
+  await Promise.allSettled([firstCommand, secondCommand]);
+  return [first, await secondCommand] as const;
+}
+
+/** Each payment gets an entry of its own. Its deadline is short, so that the site may soon remove the entry. */
+async function payCentavos(process: LedgerProcess, count: number): Promise<void> {
+  for (let i = 0; i < count; i += 1) expect(await process.pay(1, { deadlineSeconds: 3 })).toBe('settled');
+}
+
+/** Pays until the site has so many checkpoints that it has removed this entry from the node. */
+async function payUntilRemoved(ledger: Ledger, process: LedgerProcess, node: string, sequence: number) {
+  const { site } = process.getState();
+  await payCentavos(process, 18);
+  await waitUntilDeadlinesPass(process);
+  await payCentavos(process, 6);
+  await waitFor(() => expect(listStoredSequences(ledger, node, site)).not.toContain(sequence));
+}
+
+/** Waits until the site may forget the payments before its last checkpoint. */
+async function waitUntilDeadlinesPass(process: LedgerProcess): Promise<void> {
+  const deadlines = process.getState().segments.map(({ deadline }) => deadline);
+  await waitFor(() => expect(Date.now()).toBeGreaterThan(Math.max(...deadlines)));
+}
+
+/** Pays until the north's own nodes have a checkpoint that is later than its present entries. */
+async function payUntilCheckpoint(ledger: Ledger, north: LedgerProcess): Promise<void> {
+  await payCentavos(north, 3);
+  const checkpointSequence = north.getState().tail.from - 1;
+  await waitFor(() =>
+    expect(listCheckpointNames(ledger, 'n1')).toEqual([expect.stringMatching(`/0+${checkpointSequence}/$`)]),
+  );
+}
+
+function listCheckpointNames({ lattice }: Ledger, node: string) {
+  return lattice.listValues(node, /^ledger\/north\/.*\/entry\/checkpoint$/);
+}
+
+/** Lists the numbers of the site's entries that the node has. */
+function listStoredSequences({ lattice }: Ledger, node: string, site = 'north'): readonly number[] {
+  const values = lattice.listValues(node, new RegExp(`^ledger/${site}/\\w+/(ring|entry)/`));
+  const entries = values.flatMap((value) => SealedEntry.safeParse(value).data ?? []);
+  return entries.map((entry) => parseEntryHeader(entry).sequence);
+}
+
+function waitForStatus(process: LedgerProcess, status: LedgerProcess['status']): Promise<void> {
+  return waitFor(() => expect(process.service.status).toMatchObject({ status }));
+}
+
+/**
+ * Checks that all sites serve and follow the same chains, that no money has appeared or vanished, and that an audit
+ * finds the same balances.
+ *
+ * @param processes One process of each site.
+ * @param archives The names of the directories whose archives the audit gets.
+ */
+async function expectSound(ledger: Ledger, processes: readonly LedgerProcess[], archives: readonly string[]) {
+  await waitFor(() => {
+    const states = processes.map((process) => process.getState());
+    for (const process of processes) {
+      expect(process.service.status).toEqual({ status: 'serving' });
+      expect(states.map(({ site }) => process.getState(site))).toEqual(states);
+    }
+  });
+
+  const { violations, outdated, accounts } = ledger.audit(processes, archives);
+  expect({ violations, outdated }).toEqual({ violations: [], outdated: [] });
+  expect(accounts).toEqual(computeAccounts(processes.map((process) => process.getBook())));
+  expect(sum(accounts.map(({ balance }) => balance))).toBe(2_000);
+}
+
+/** Checks the same as `expectSound`, and again after a restart, when the processes know only what the nodes have. */
+async function expectSoundAfterRestart(
+  ledger: Ledger,
+  processes: readonly LedgerProcess[],
+  archives: readonly string[],
+): Promise<void> {
+  await expectSound(ledger, processes, archives);
+  const keys = processes.map((process) => process.getState().key);
+
+  for (const process of processes) process.kill();
+  const restarted = processes.map(({ options: { site, directory = site, nodes } }) =>
+    ledger.serve({ site, directory, nodes }),
+  );
+
+  await expectSound(ledger, restarted, archives);
+  expect(restarted.map((process) => process.getState().key)).toEqual(keys);
+}
