@@ -47,7 +47,8 @@ describe('other faults', () => {
   it('make only the original gateway pay twice after a timeout', async () => {
     const scenario = path.join(scratch, 'timeout.yml');
     const step = { link: 'ledger', from: 'gateway', delay: '10m', on: 'response', for: '8s' };
-    writeFileSync(scenario, JSON.stringify({ name: 'timeout', steps: [step], claims: { needed: false } }));
+    const fields = { steps: [step], claims: { needed: false }, variables: { version: 'original' } };
+    writeFileSync(scenario, JSON.stringify({ name: 'timeout', ...fields }));
 
     expect(await lab(1, ['run', scenario, ...TARGET])).toMatch(DOUBLE_PAYMENT);
     await lab(0, ['run', scenario, ...TARGET, ...CORRECTED]);
