@@ -1,6 +1,6 @@
 /** The ledger's processes on real nodes. The tests are the steps of one story. */
 import { once } from 'node:events';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
@@ -258,6 +258,9 @@ it(
     await Promise.all([north.kill(), north2.kill()]);
     const { key, sequence, value } = (await listEntries()).at(-2) as StoredEntry;
     await lattice.delete(key, { w: 'all' });
+    // A process would fill the gap from its archive.
+    const archive = join(ledger.directory, 'north', 'archive');
+    renameSync(archive, `${archive}.away`);
     await north.start();
     await until(async () => (await north.sendRequest('/health')).includes('"incomplete"'));
     expect(await north.sendRequest('/transfers', transferAt(north, 1))).toMatch(
@@ -266,6 +269,7 @@ it(
     expect(await lattice.get(key)).toBeNull();
     await lattice.put(`${await prefixOf()}entry/${String(sequence).padStart(12, '0')}`, value);
     await north.waitUntilServing();
+    cpSync(`${archive}.away`, archive, { recursive: true });
     await restart(north2);
   },
   LONG_MS,

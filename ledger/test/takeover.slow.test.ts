@@ -137,8 +137,8 @@ it(
     // The old site removes the first entries from its nodes. The new site will still need them.
     await until(async () => {
       await pay('north-1', 1);
-      const values = await listKeysOfNorth(0);
-      return !JSON.stringify(values).includes(String.raw`\"sequence\":4,`);
+      const publishedEntries = (await listKeysOfNorth(0)).filter(({ key }) => key.includes('/ring/'));
+      return !JSON.stringify(publishedEntries).includes(String.raw`\"sequence\":4,`);
     });
     await destroyNorth();
 
