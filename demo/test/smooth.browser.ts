@@ -92,7 +92,7 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
       .nth(NODES - 3)
       .waitFor(BUDGET);
     assert.deepEqual(await page.locator('.glyph:not(.is-faint) .disc-name').allTextContents(), ['5', '50']);
-    await page.locator('.tabs button').nth(2).click();
+    await page.getByRole('button', { name: 'Table', exact: true }).click();
     await page.locator('.table-view').waitFor(BUDGET);
     assert.deepEqual(await page.locator('.table-view tbody th').allTextContents(), ['node5', 'node50']);
   });

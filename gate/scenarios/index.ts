@@ -56,6 +56,8 @@ const SCENARIO_NAMES_BY_CLUSTER = {
 export const GATE: readonly GateEntry[] = [
   { scenario: readShippedScenario('swarm'), backend: 'simulated' },
   { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
+  { scenario: readShippedScenario('crowd'), backend: 'simulated' },
+  { scenario: readShippedScenario('rolling-restart'), backend: 'simulated' },
   ...Object.entries(SCENARIO_NAMES_BY_CLUSTER).flatMap(([cluster, scenarioNames]) =>
     scenarioNames.map((name) => ({
       scenario: readShippedScenario(name),
@@ -73,7 +75,7 @@ export const GATE: readonly GateEntry[] = [
 
 /** The scenarios that run only when the user names them. */
 const OPTIONAL_SCENARIOS = [
-  ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(readShippedScenario),
+  ...['dns-gone', 'far-sites', 'ledger-power'].map(readShippedScenario),
   busyMachineScenario,
   ledgerFailuresScenario,
   ledgerRandomScenario,

@@ -42,7 +42,7 @@ describe('npm run chaos', () => {
     );
     expect(gate.output).toMatch(/^- p2p-start +skipped: .*\n✓ p2p-cut .*\n✓ halves .*\n✓ node-kill /m);
     expect(gate.output).toMatch(
-      /^scenarios not run \(20\): swarm, clock-jump, one-lung, .*\n.*npm run chaos:full$/m,
+      /^scenarios not run \(24\): swarm, clock-jump, crowd, .*\n.*npm run chaos:full$/m,
     );
     expect(gate.output.split('\n').length).toBeLessThanOrEqual(30);
   });
