@@ -163,7 +163,7 @@ needs(checkCommand('the history of the repository', `git cat-file -e ${RELEASE_2
     const [before] = await north.pay([transfer], WAIT_MS);
     settledCount += 1;
 
-    for (const folder of ['ledger', 'client'])
+    for (const folder of ['ledger', 'client', 'node/errors.ts', 'node/system'])
       cpSync(join(CHECKOUT, folder), join(installation, folder), { recursive: true });
     await north2.kill();
     await restart(north);
