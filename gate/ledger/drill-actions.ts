@@ -43,8 +43,7 @@ export const DRILL_ACTIONS = {
       const newProcesses = await drill.takeOver(InterruptAfter.parse(fields['interruptAfter']));
       for (const newProcess of newProcesses) context.sampledProcesses.add(newProcess);
 
-      const countReceipts = (): number =>
-        payers.gateways.find(({ site }) => site === drill.site)?.receipts.length ?? 0;
+      const countReceipts = (): number => payers.getGateway(drill.site).receipts.length;
       const targetCount = countReceipts() + PAYMENTS_AFTER_TAKEOVER;
       await payers.waitFor(
         `the new ${drill.site} to decide payments`,

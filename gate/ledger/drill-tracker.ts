@@ -14,8 +14,6 @@ export interface DrillResult {
   readonly lostAt: number;
   /** When the operator first started the command `take-over`. */
   readonly commandedAt: number | null;
-  /** How often the command was started. It is repeated if the drill interrupts it. */
-  readonly commandCount: number;
   /** The time from that start to the first payment that the new site has settled. It includes any repetition. */
   readonly recoveryMs: number | null;
   /** The time from the loss to that payment. It includes the time that the operator took to decide. */
@@ -51,7 +49,6 @@ export class DrillTracker {
         this.result = {
           ...result,
           commandedAt: result.commandedAt ?? time,
-          commandCount: result.commandCount + 1,
         };
       if (value.step === 'listed')
         this.result = { ...result, lostPayments: value.lostPayments, reversedIds: value.reversedIds ?? [] };
@@ -90,7 +87,6 @@ function createResult(site: string, lostAt: number): DrillResult {
     site,
     lostAt,
     commandedAt: null,
-    commandCount: 0,
     recoveryMs: null,
     outageMs: null,
     lostPayments: null,

@@ -201,9 +201,16 @@ export class Payers {
     firstProcess?: LedgerProcess,
   ): Promise<PaymentResultWithReceipt & Transfer> {
     const transfer = this.#createTransfer(site, content);
-    const results = await this.#getGateway(transfer).pay([transfer], purpose, firstProcess);
+    const results = await this.getGateway(site).pay([transfer], purpose, firstProcess);
     const result: PaymentResultWithReceipt = results[0] ?? { outcome: 'pending' };
     return { ...transfer, ...result };
+  }
+
+  /** @throws RangeError if the ledger has no such site. */
+  getGateway(site: string): Gateway {
+    const gateway = this.gateways.find((candidate) => candidate.site === site);
+    if (gateway === undefined) throw new RangeError(`the ledger has no site named ${site}`);
+    return gateway;
   }
 
   /** The site-loss drill of this ledger, or null if none has begun. */
@@ -211,9 +218,9 @@ export class Payers {
     return this.#drill;
   }
 
-  /** The figures of that drill so far. */
+  /** The figures of that drill so far, or null if none has begun. */
   get drillResult(): DrillResult | null {
-    return this.#drill === null ? null : this.#drillTracker.result;
+    return this.#drillTracker.result;
   }
 
   /**
@@ -233,7 +240,7 @@ export class Payers {
       if (oldProcess.site === site) this.reports.delete(oldProcess.name);
     }
     this.ledger.adoptSuccessors(site, successors);
-    this.gateways.find((gateway) => gateway.site === site)?.replaceProcesses(successors);
+    this.getGateway(site).replaceProcesses(successors);
   }
 
   /** Starts an honest payer who sends each payment to this process first, and retries through the site's gateway. */
@@ -441,7 +448,7 @@ export class Payers {
 
     const windowSize = pickOne(REPEAT_WINDOW_SIZES, random);
     const original = pickOne(this.#recentTransfers.slice(-windowSize), random);
-    const gateway = this.#getGateway(original);
+    const gateway = this.getGateway(parseTransferId(original.id).site);
 
     // The amount of a pending honest payment is never changed. The ledger decides each id only once, so the changed
     // copy could settle in place of the original.
@@ -611,14 +618,6 @@ export class Payers {
     const problem = exitCode === 0 ? null : getLogTail(output);
     if (problem === null && this.#drill?.isTakenOver) await this.#drill.listLostPayments(exportPaths);
     history.add(LEDGER_EVENTS.audit.createOp({ problem }));
-  }
-
-  /** Returns the gateway to the site that the transfer's id names. */
-  #getGateway({ id }: Transfer): Gateway {
-    const { site } = parseTransferId(id);
-    const gateway = this.gateways.find((candidate) => candidate.site === site);
-    if (gateway === undefined) throw new RangeError(`no site decides ${id}`);
-    return gateway;
   }
 }
 

@@ -21,7 +21,7 @@ import { LEDGER_EVENTS, type LostPayment } from './operations.ts';
 /** The part of the class `Payers` (./payers.ts) that a drill uses. That class documents the members. */
 interface DrillPayers {
   readonly ledger: Ledger;
-  readonly gateways: readonly Gateway[];
+  getGateway(site: string): Gateway;
   stopProcess(target: LedgerProcess, state: 'killed'): Promise<void>;
   startPayingAt(target: LedgerProcess): void;
   switchToSuccessors(site: string, successors: readonly [LedgerProcess, LedgerProcess]): void;
@@ -153,9 +153,9 @@ export class SiteLossDrill {
    * @throws LimitExceededError if the command cannot check every receipt.
    */
   async listLostPayments(sources?: readonly string[]): Promise<readonly LostPayment[]> {
-    const { ledger, gateways } = this.#payers;
+    const { ledger } = this.#payers;
     // The receipts are saved first, so that none is newer than the export.
-    const receipts = gateways.find(({ site }) => site === this.site)?.receipts ?? [];
+    const { receipts } = this.#payers.getGateway(this.site);
     const receiptFile = path.join(ledger.directory, 'receipts.jsonl');
     writeFileSync(receiptFile, receipts.map((receipt) => JSON.stringify(receipt)).join('\n'));
 
