@@ -100,6 +100,16 @@ export interface ChainPage {
   readonly checkpointName: string;
 }
 
+export interface ReadPageOptions {
+  /** Returns true for the entries that the caller does not need, which saves verifying them. */
+  readonly shouldSkip?: (sequence: number) => boolean;
+  /**
+   * The site's public key before the page. The page then ends soon after the last entry with this key. Without that
+   * limit, a reader at the end of a chain would fetch the longer branch that a takeover has abandoned in every read.
+   */
+  readonly siteKey?: string | undefined;
+}
+
 export class ChainStore {
   readonly backlog: Backlog;
   readonly #signer: LedgerSigner;
@@ -229,22 +239,20 @@ export class ChainStore {
   /** Returns whether the node has any entry or checkpoint of the chain that is newer than this state. */
   async hasNewerData(client: LatticeClient, state: SiteState): Promise<boolean> {
     const page = await this.readPage(client, state.site, state.head.sequence + 1);
-    return page.entries.length > 0 || isNextEntryMissing(state, page);
+    const mayBelongToChain = ({ key, previous }: Entry): boolean =>
+      key === state.key || previous === state.head.hash;
+    return page.entries.some(mayBelongToChain) || isNextEntryMissing(state, page);
   }
 
-  /**
-   * Reads one page of a site's chain from one node, and verifies the signatures of its entries.
-   *
-   * @param shouldSkip Returns true for the entries that the caller does not need, which saves verifying them.
-   */
+  /** Reads one page of a site's chain from one node, and verifies the signatures of its entries. */
   async readPage(
     client: LatticeClient,
     site: string,
     firstSequence: number,
-    shouldSkip = (_sequence: number) => false,
+    { shouldSkip = () => false, siteKey }: ReadPageOptions = {},
   ): Promise<ChainPage> {
     const [ringValues, numberedPage] = await Promise.all([
-      this.#createRing(site).readUntilEnd(client, firstSequence, firstSequence + ENTRIES_PER_PAGE),
+      this.#createRing(site).readUntilEnd(client, firstSequence, firstSequence + ENTRIES_PER_PAGE, siteKey),
       this.#readNumberedKeys(client, site, firstSequence),
     ]);
 
@@ -280,7 +288,7 @@ export class ChainStore {
     const candidatesByHash = new Map<string, CompactEntry>();
     let nextSequence = oldestSequence;
     while (nextSequence <= head.sequence) {
-      const page = await this.readPage(client, site, nextSequence, isAfterCheckpoint);
+      const page = await this.readPage(client, site, nextSequence, { shouldSkip: isAfterCheckpoint });
       if (page.entries[0]?.sequence !== nextSequence) return nextSequence;
 
       for (const { operations: _operations, ...entry } of page.entries) {
@@ -575,15 +583,24 @@ export class ChainStore {
 
 /**
  * Returns whether the page shows a gap after this state. Call this function after applying the page's entries to the
- * state. There is a gap if the page has an entry beyond the next one, or if it has no entries but names a newer
- * checkpoint. A checkpoint of a later epoch always counts, because the state may then be on an abandoned branch.
+ * state.
  */
 export function isNextEntryMissing(state: SiteState, page: ChainPage): boolean {
+  // After a checkpoint of a later epoch, the state may be on an abandoned branch.
+  if (getCheckpointEpoch(page) > state.epoch) return true;
+
   const { entries } = page;
   const nextSequence = state.head.sequence + 1;
-  if (entries.some(({ sequence }) => sequence > nextSequence)) return true;
-  if (getCheckpointEpoch(page) > state.epoch) return true;
-  return entries.length === 0 && hasNewerCheckpoint(state, page);
+  const laterEntries = entries.filter(({ sequence }) => sequence > nextSequence);
+  if (laterEntries.some(({ key }) => key === state.key)) return true;
+
+  // Later entries with another key may follow a change of the key that is missing. If they instead continue an entry
+  // that the state has refused, they belong to a branch that a takeover has abandoned.
+  const hasRefusedNextEntry = entries.some(({ sequence }) => sequence === nextSequence);
+  if (laterEntries.length > 0 && !hasRefusedNextEntry) return true;
+
+  const hasAdvanced = entries.some(({ sequence }) => sequence < nextSequence);
+  return !hasAdvanced && hasNewerCheckpoint(state, page);
 }
 
 /** Returns whether the page names a checkpoint that is newer than this state. */

@@ -67,12 +67,19 @@ export class Ring {
     return valuesBySequence;
   }
 
-  /** Works like `read`, but stops early where the site's entries appear to end. */
+  /**
+   * Works like `read`, but stops early where the site's entries appear to end.
+   *
+   * @param siteKey If this public key is given, the entries also end where they claim to be signed with another key.
+   */
   async readUntilEnd(
     client: LatticeClient,
     startSequence: number,
     endSequence: number,
+    siteKey?: string,
   ): Promise<ValuesBySequence> {
+    const isSiteEntry = (value: Json): boolean =>
+      siteKey === undefined || parseHeaderField(value, 'key') === siteKey;
     const valuesBySequence: ValuesBySequence = new Map();
     let windowStart = startSequence;
     let windowSize = INITIAL_WINDOW_SIZE;
@@ -82,8 +89,8 @@ export class Ring {
       const windowValues = await this.read(client, windowStart, windowEnd);
       for (const [sequence, values] of windowValues) valuesBySequence.set(sequence, values);
 
-      const hasLastEntryOfWindow = valuesBySequence.has(windowEnd - 1);
-      if (!hasLastEntryOfWindow) break;
+      const lastValuesOfWindow = valuesBySequence.get(windowEnd - 1) ?? [];
+      if (!lastValuesOfWindow.some(isSiteEntry)) break;
 
       windowStart += windowSize;
       windowSize *= WINDOW_GROWTH_FACTOR;
@@ -127,10 +134,14 @@ export class Ring {
 
 /** Returns the sequence number in the header of a stored entry, or 0 if the value has no such header. */
 function parseSequence(value: Json): number {
+  return EntryHeader.shape.sequence.safeParse(parseHeaderField(value, 'sequence')).data ?? 0;
+}
+
+/** Returns a field from the header of a stored entry, or undefined if the value has no such header. */
+function parseHeaderField(value: Json, fieldName: string): unknown {
   // An entry stores its header as JSON text.
   const headerText = SealedEntry.shape.header.safeParse(getField(value, 'header')).data ?? '';
-  const sequence = getField(tryParseJson(headerText), 'sequence');
-  return EntryHeader.shape.sequence.safeParse(sequence).data ?? 0;
+  return getField(tryParseJson(headerText), fieldName);
 }
 
 /** Returns undefined if the value is not an object with this field. */

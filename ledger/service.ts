@@ -381,8 +381,12 @@ export class Service {
     const getHeadSequence = (): number => getState()?.head.sequence ?? 0;
     const isAlreadyApplied = (sequence: number): boolean => sequence <= getHeadSequence();
     const headSequenceBefore = getHeadSequence();
+    const keyBefore = getState()?.key;
 
-    const page = await this.#chainStore.readPage(client, site, headSequenceBefore + 1, isAlreadyApplied);
+    const page = await this.#chainStore.readPage(client, site, headSequenceBefore + 1, {
+      shouldSkip: isAlreadyApplied,
+      siteKey: keyBefore,
+    });
     this.#step({ type: 'read', site, entries: page.entries });
 
     // Missing entries may have been moved to the archive, in which case a checkpoint replaces them.
@@ -391,7 +395,9 @@ export class Service {
       await this.#restoreFromCheckpoint(client, site);
 
     const hasLoadedCheckpoint = getState() !== state;
-    return hasLoadedCheckpoint || getHeadSequence() >= headSequenceBefore + ENTRIES_PER_PAGE;
+    const hasNewKey = getState()?.key !== keyBefore;
+    const wasPageFull = getHeadSequence() >= headSequenceBefore + ENTRIES_PER_PAGE;
+    return hasLoadedCheckpoint || hasNewKey || wasPageFull;
   }
 
   /**

@@ -3,6 +3,7 @@
  * returns. The tests run in virtual time on nodes in memory. ./takeover.slow.test.ts runs the command on real nodes.
  */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { jest } from '@jest/globals';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { readArchivedLines } from '../archive.ts';
 import { computeAccounts } from '../core/balances.ts';
@@ -135,6 +136,22 @@ describe('a lost site that returns', () => {
       await expectSound(ledger, [successor, south], ['successor']);
     });
   }
+
+  itInVirtualTime('causes no additional requests with its longer chain', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    const successor = await takeOver();
+    await payCentavos(north, 14);
+    await expectSound(ledger, [successor, south], ['successor']);
+    const requestsBefore = await countIdleRequests(ledger);
+
+    ledger.lattice.heal();
+    await waitForStatus(north, 'fenced');
+    north.kill();
+
+    expect(Math.max(...listStoredSequences(ledger, 'n3'))).toBe(18);
+    expect((await countIdleRequests(ledger)) / requestsBefore).toBeLessThan(1.1);
+  });
 
   itInVirtualTime('makes a successor without its archive report the missing entry, not a fence', async () => {
     const { ledger, north, takeOver } = await startTwoSites();
@@ -620,6 +637,15 @@ async function payUntilCheckpoint(ledger: Ledger, north: LedgerProcess): Promise
   await waitFor(() =>
     expect(listCheckpointNames(ledger, 'n1')).toEqual([expect.stringMatching(`/0+${checkpointSequence}/$`)]),
   );
+}
+
+/** Counts the requests that the south's nodes get in 30 s of virtual time. */
+async function countIdleRequests({ lattice }: Ledger): Promise<number> {
+  const spy = jest.spyOn(lattice, 'handleRequest');
+  await sleep(30_000);
+  const requests = spy.mock.calls.filter(([homeNode]) => SOUTH_NODES.includes(homeNode));
+  spy.mockRestore();
+  return requests.length;
 }
 
 function listCheckpointNames({ lattice }: Ledger, node: string) {
