@@ -52,7 +52,14 @@ export type {
   SummarySection,
   SummaryTable,
 } from './core/summary-page.ts';
-export type { WorkloadClients, FaultWatch, FaultHold, Injection, TargetWorkload } from './core/workload.ts';
+export type {
+  WorkloadAction,
+  WorkloadClients,
+  FaultWatch,
+  FaultHold,
+  Injection,
+  TargetWorkload,
+} from './core/workload.ts';
 
 // Checkers. A checker reads the history and decides whether a claim, such as "no write is lost", is true.
 export { CheckerSet, createFinding, requireCoverage, createUnknownFinding } from './core/checker.ts';

@@ -223,7 +223,7 @@ function renderTable({ pointKind, columns, rows }: StatusTable) {
       ${rows.map(
         ({ point, example = '', statuses }) =>
           html`<tr>
-            <td>
+            <td class="point">
               <code>${point}</code>
               <div class="numbers">${example}</div>
             </td>

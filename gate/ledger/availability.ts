@@ -21,6 +21,14 @@ export interface Availability {
   readonly longestPauseMs: number;
 }
 
+/** The longest delay that the ledger aims to give a payer when a single node or process fails. */
+export const PAYMENT_DELAY_GOAL_MS = 1_000;
+/**
+ * Even a healthy site pauses between two steady payments, so every limit on a pause includes their interval. A shorter
+ * interval is rounded up to this value.
+ */
+export const MIN_PAYMENT_INTERVAL_MS = 1_000;
+
 type PauseTotals = Omit<Availability, 'fraction'>;
 
 interface SiteState {

@@ -9,7 +9,7 @@ import type { Payers } from './payers.ts';
 import { TAKEOVER_STEPS, type SiteLossDrill } from './site-loss-drill.ts';
 import { RECOVERY_BUDGET_MS } from './takeover-checker.ts';
 
-interface DrillAction {
+export interface DrillAction {
   /** The schemas of the options that a step can give this action. */
   readonly fields: z.ZodRawShape;
   perform(drill: SiteLossDrill, step: DrillStepContext): Promise<void>;

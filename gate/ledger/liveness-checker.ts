@@ -14,6 +14,7 @@ import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import { Reachability } from '../reachability.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
 import { isRefillingStore } from '../fault-windows.ts';
+import { MIN_PAYMENT_INTERVAL_MS, PAYMENT_DELAY_GOAL_MS } from './availability.ts';
 import { areFullyPartitioned, type ProcessPlacement } from './layout.ts';
 import { parseTransferId } from './operations.ts';
 import { type TimeSpan, PauseTracker } from './pause-tracker.ts';
@@ -50,13 +51,8 @@ interface ProcessAvailability {
   readonly downtimes: readonly TimeSpan[];
 }
 
-/** How long a site may keep a payer waiting. The goal is 1 s, and the checker allows three times as much. */
-const MAX_PAYMENT_DELAY_MS = 3_000;
-/**
- * Even a healthy site pauses between two steady payments. The longest allowed pause is therefore `MAX_PAYMENT_DELAY_MS`
- * plus the interval between those payments. A shorter interval is rounded up to this value.
- */
-const MIN_PAYMENT_INTERVAL_MS = 1_000;
+/** How long a site may keep a payer waiting. */
+const MAX_PAYMENT_DELAY_MS = 3 * PAYMENT_DELAY_GOAL_MS;
 /** The time that a site gets after it has regained its quorum. Its nodes catch up, and old connections time out. */
 const RECOVERY_GRACE_MS = 5_000;
 

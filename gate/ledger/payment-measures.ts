@@ -10,7 +10,13 @@
  * Times are milliseconds on the history's clock. ./availability.ts defines availability.
  */
 import { CallTracker, type Op } from 'aethel-chaos/plugin';
-import { type Availability, AvailabilityMeter, combineAvailability } from './availability.ts';
+import {
+  type Availability,
+  AvailabilityMeter,
+  combineAvailability,
+  MIN_PAYMENT_INTERVAL_MS,
+  PAYMENT_DELAY_GOAL_MS,
+} from './availability.ts';
 import { LatencyHistogram, type LatencyPercentiles } from './latency-histogram.ts';
 import { LEDGER_EVENTS, parseTransferId, type Payment, toPayment } from './operations.ts';
 
@@ -69,14 +75,6 @@ interface UndecidedPayment {
   lastCallEndedAt: number;
 }
 
-/** The longest delay that the ledger aims to give a payer when a single node or process fails. */
-const TOLERATED_DELAY_MS = 1_000;
-/**
- * Even a healthy site pauses between two steady payments, so the outage threshold is `TOLERATED_DELAY_MS` plus their
- * interval. A shorter interval is rounded up to this value.
- */
-const MIN_PAYMENT_INTERVAL_MS = 1_000;
-
 /**
  * At least this many decided ids are remembered, and at most twice as many, so that a repeated id is not counted as a
  * new payment. The test's payers repeat only their latest 2,000 ids.
@@ -92,7 +90,7 @@ export class PaymentMeter {
   #olderDecidedIds = new Set<string>();
   /** There is one meter for each ledger. A run has several ledgers in turn if several scenarios share its cluster. */
   readonly #availabilityMeters: AvailabilityMeter[] = [];
-  #outageThresholdMs = TOLERATED_DELAY_MS + MIN_PAYMENT_INTERVAL_MS;
+  #outageThresholdMs = PAYMENT_DELAY_GOAL_MS + MIN_PAYMENT_INTERVAL_MS;
   #latestOpTime = 0;
 
   /** Takes the next entry of the history. */
@@ -101,7 +99,7 @@ export class PaymentMeter {
 
     if (LEDGER_EVENTS.genesis.is(op)) {
       const paymentIntervalMs = Math.max(MIN_PAYMENT_INTERVAL_MS, op.value.payEveryMs ?? 0);
-      this.#outageThresholdMs = TOLERATED_DELAY_MS + paymentIntervalMs;
+      this.#outageThresholdMs = PAYMENT_DELAY_GOAL_MS + paymentIntervalMs;
       this.#availabilityMeters.push(new AvailabilityMeter(this.#outageThresholdMs));
     }
 

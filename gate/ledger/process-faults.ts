@@ -8,7 +8,7 @@ import type { ScheduledAction, EvidenceCheck } from 'aethel-chaos/plugin';
 import type { Payers } from './payers.ts';
 import type { LedgerProcess } from './ledger-process.ts';
 
-interface ProcessFault {
+export interface ProcessFault {
   /** The schemas of the options that a step can give this fault. */
   readonly fields: z.ZodRawShape;
   /**

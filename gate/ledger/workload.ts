@@ -18,21 +18,23 @@ import type {
   RunClaims,
   RunContext,
   Schedule,
+  ScheduledAction,
   TargetWorkload,
+  WorkloadAction,
   WorkloadClients,
 } from 'aethel-chaos/plugin';
 import { type GateContext, getOrCreateContext } from '../context.ts';
 import { OptInClaim } from '../settings.ts';
 import { waitForMoreWrites } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
-import { DRILL_ACTIONS, findDrillAction } from './drill-actions.ts';
+import { DRILL_ACTIONS, type DrillAction, findDrillAction } from './drill-actions.ts';
 import { createLedgerLayout, MIN_LEDGER_NODES } from './layout.ts';
 import { LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import { replaceWipedWitnesses } from './operator.ts';
 import { PauseTracker } from './pause-tracker.ts';
 import { PAYMENTS_PAGE } from './payments-page.ts';
 import { Payers } from './payers.ts';
-import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
+import { findProcessFault, PROCESS_FAULTS, type ProcessFault } from './process-faults.ts';
 import { takeoverChecker } from './takeover-checker.ts';
 
 /**
@@ -108,53 +110,60 @@ function createLedgerClients(
     session = null;
   };
 
+  const explainUnsupportedStep = ({ action, nodes }: ScheduledAction): string | null => {
+    const hasProcessAtEachNode = nodes.every((node) => homeNodeNames.includes(node));
+    if (!hasProcessAtEachNode) return `${action} needs the claim \`ledger\`, and one of node1 to node4`;
+    return explainUnsuitableCluster(context);
+  };
+
+  /** The action injects the fault into the processes at the step's nodes, and heals them when the step is over. */
+  const createFaultAction = (fault: ProcessFault, step: ScheduledAction): WorkloadAction => ({
+    unsupportedReason: explainUnsupportedStep(step) ?? fault.unsupportedReason,
+    async perform(waitForStepDuration) {
+      if (session === null) return waitForStepDuration();
+
+      const { payers } = session;
+      const { action, nodes, fields } = step;
+      const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.homeNode));
+      try {
+        for (const target of targets) {
+          // Some faults return checks that prove their effect. For the others, it is enough that `inject` succeeds.
+          const checks = await fault.inject(payers, target, fields);
+          if (checks !== undefined)
+            lab.recordProof(`${action}: in effect`, createEvidence(checks, NO_DROPPED_PACKETS));
+        }
+        await waitForStepDuration();
+      } finally {
+        await Promise.all(targets.map((target) => fault.heal(payers, target)));
+      }
+    },
+  });
+
+  /** The first step of a drill selects the site to lose, which is the site with a process at the step's node. */
+  const createDrillStep = (drillAction: DrillAction, step: ScheduledAction): WorkloadAction => ({
+    unsupportedReason: explainUnsupportedStep(step),
+    async perform() {
+      if (session === null) return;
+
+      const { payers } = session;
+      const placement = payers.ledger.layout.processes.find(({ homeNode }) => step.nodes.includes(homeNode));
+      const drill = payers.drill ?? payers.beginDrill(placement?.site ?? '');
+      await drillAction.perform(drill, { context, payers, fields: step.fields });
+    },
+  });
+
   return {
     start: () => startLedgerIfClaimed(schedule.claims),
     beginChapter: (chapter) => startLedgerIfClaimed(chapter.claims),
     endChapter: () => stopLedger(true),
 
     /** Looks up the process fault or the step of a drill that `action` names. Returns null if there is none. */
-    findAction({ action, nodes, fields }) {
-      const fault = findProcessFault(action);
-      const drillAction = findDrillAction(action);
-      if (fault === null && drillAction === null) return null;
+    findAction(step) {
+      const fault = findProcessFault(step.action);
+      if (fault !== null) return createFaultAction(fault, step);
 
-      const hasProcessAtEachNode = nodes.every((node) => homeNodeNames.includes(node));
-      const unsupportedReason = hasProcessAtEachNode
-        ? (explainUnsuitableCluster(context) ?? fault?.unsupportedReason ?? null)
-        : `${action} needs the claim \`ledger\`, and one of node1 to node4`;
-
-      if (fault === null) {
-        const performDrillStep = async (): Promise<void> => {
-          if (session === null) return;
-
-          const { payers } = session;
-          const site =
-            payers.ledger.layout.processes.find(({ homeNode }) => nodes.includes(homeNode))?.site ?? '';
-          await drillAction?.perform(payers.drill ?? payers.beginDrill(site), { context, payers, fields });
-        };
-        return { unsupportedReason, perform: performDrillStep };
-      }
-
-      /** Injects the fault into the processes at the given nodes, and heals them when the step's duration is over. */
-      const perform = async (waitForStepDuration: () => Promise<void>): Promise<void> => {
-        if (session === null) return waitForStepDuration();
-
-        const { payers } = session;
-        const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.homeNode));
-        try {
-          for (const target of targets) {
-            // Some faults return checks that prove their effect. For the others, it is enough that `inject` succeeds.
-            const checks = await fault.inject(payers, target, fields);
-            if (checks !== undefined)
-              lab.recordProof(`${action}: in effect`, createEvidence(checks, NO_DROPPED_PACKETS));
-          }
-          await waitForStepDuration();
-        } finally {
-          await Promise.all(targets.map((target) => fault.heal(payers, target)));
-        }
-      };
-      return { unsupportedReason, perform };
+      const drillAction = findDrillAction(step.action);
+      return drillAction === null ? null : createDrillStep(drillAction, step);
     },
 
     async recover() {

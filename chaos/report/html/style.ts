@@ -61,6 +61,7 @@ td.number,th.number{text-align:right;white-space:nowrap}
 th.property{text-align:center;vertical-align:top;color:var(--ink);padding:4px 4px 6px;min-width:64px}
 th.property small{display:block;font-weight:400;font-size:11px;line-height:1.25;color:var(--soft)}
 td.property{text-align:center;font-weight:700;padding:7px 4px}
+td.point{min-width:240px}
 td.bar{width:22%;min-width:120px}
 .tag{display:inline-block;white-space:nowrap;font-weight:600;font-size:13px}
 .t-good{color:var(--good)}.t-bad{color:var(--bad)}.t-unsure{color:var(--unsure)}
