@@ -36,7 +36,7 @@ step gate-quick default docker 'containers pass the four quick scenarios' \
 # ---- full --------------------------------------------------------------------------------------------------------
 
 step doctor full docker 'this machine can inject faults' \
-  'npm run chaos -- doctor'
+  'run_doctor'
 step gate-containers full docker 'containers pass the whole gate' \
   'run_with_evidence gate-containers --full --cluster containers ${SEED:+--seed "$SEED"}'
 step gate-processes full '' 'processes pass the whole gate, as far as they support it' \
@@ -147,6 +147,14 @@ run_with_evidence() {
   # Code 2 means that a run ended early, such as an unsupported one. The lab's own code has already checked that.
   if [ "$verify_status" -ne 0 ] && [ "$verify_status" -ne 2 ]; then return "$verify_status"; fi
   return "$lab_status"
+}
+
+# Runs the lab's doctor. The doctor itself passes as long as the essential faults work, but here no fault may fail.
+run_doctor() {
+  local report
+  report=$(npm run --silent chaos -- doctor) || { echo "$report" && return 1; }
+  echo "$report"
+  [[ $report != *' failed: '* ]]
 }
 
 # Puts cosign on the PATH. Debian 12 has no package of it.

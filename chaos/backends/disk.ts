@@ -109,9 +109,12 @@ export class Disk implements NodeDisk {
     return Number(await this.#runScript(FILL_SCRIPT));
   }
 
-  /** Deletes the file that `fill` has created, and returns the number of free bytes. */
+  /**
+   * Deletes the file that `fill` has created, and returns the number of free bytes. The deletion is flushed, because a
+   * power loss in the next seconds would otherwise bring the file back.
+   */
   async empty(): Promise<number> {
-    return Number(await this.#runScript(`rm -f lab-filler; ${PRINT_FREE_BYTES_SCRIPT}`));
+    return Number(await this.#runScript(`rm -f lab-filler; sync .; ${PRINT_FREE_BYTES_SCRIPT}`));
   }
 
   /** Flushes all writes to the disk, and returns whether the disk contains any file. */

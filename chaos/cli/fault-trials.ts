@@ -103,8 +103,11 @@ export async function runFaultTrials(
     for (const kind of BUILT_IN_FAULTS) {
       signal.throwIfAborted();
 
-      const injector = createInjector([kind], cluster);
+      // A kind without examples, such as `start-up`, cannot be tried on a project that is already running.
       const exampleSpecs = listExampleSpecs([kind]);
+      if (exampleSpecs.length === 0) continue;
+
+      const injector = createInjector([kind], cluster);
       const supportedSpec = exampleSpecs.find((spec) => injector.findUnsupportedReason(spec) === null);
       if (supportedSpec === undefined) {
         const reasons = exampleSpecs.map((spec) => injector.findUnsupportedReason(spec));
