@@ -6,10 +6,5 @@ import { startGateway } from './gateway.ts';
 import { createTransferId } from './ledger-client.ts';
 
 startGateway((reference, store) => {
-  const storedId = store.findTransferId(reference);
-  if (storedId !== null) return storedId;
-
-  const newId = createTransferId(reference);
-  store.setTransferId(reference, newId);
-  return newId;
+  return store.keepFirstTransferId(reference, createTransferId(reference));
 });

@@ -21,7 +21,8 @@ const NAME_PATTERN = /^[\w-]{1,64}$/;
 /** @param onNewPayment Called once for each new payment, after the payment has been stored. */
 export function createCustomerServer(store: PaymentStore, onNewPayment: (payment: Payment) => void): Server {
   const route = async (request: IncomingMessage): Promise<Reply> => {
-    const call = `${request.method} ${request.url}`;
+    const { pathname } = new URL(request.url ?? '/', 'http://gateway');
+    const call = `${request.method} ${pathname}`;
     if (call === 'POST /payments') return acceptPayment(await readPayment(request), store, onNewPayment);
 
     const reference = /^GET \/payments\/(.+)$/.exec(call)?.[1];

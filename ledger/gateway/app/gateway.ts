@@ -36,14 +36,15 @@ async function payWithRetries(
 
   for (;;) {
     try {
-      const outcome = await sendTransfer(chooseTransferId(reference, store), payment);
+      const id = chooseTransferId(reference, store);
+      const outcome = await sendTransfer(id, payment);
       if (outcome !== 'expired') {
         store.setStatus(reference, outcome);
         return;
       }
 
       // The ledger has promised that this id will never settle. Only that promise makes a new id safe.
-      store.setTransferId(reference, null);
+      store.clearTransferId(reference, id);
     } catch (error) {
       console.warn('payment will be retried', JSON.stringify({ reference, reason: String(error) }));
     }

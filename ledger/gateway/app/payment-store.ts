@@ -57,13 +57,22 @@ export class PaymentStore {
     this.#database.prepare('UPDATE payments SET status = ? WHERE reference = ?').run(status, reference);
   }
 
-  findTransferId(reference: string): string | null {
+  /** Stores the id unless the payment has one, and returns the stored id. Two processes therefore get the same id. */
+  keepFirstTransferId(reference: string, newId: string): string {
+    this.#database
+      .prepare('UPDATE payments SET transfer_id = ? WHERE reference = ? AND transfer_id IS NULL')
+      .run(newId, reference);
+
     const row = this.#database.prepare('SELECT transfer_id FROM payments WHERE reference = ?').get(reference);
-    const transferId = row?.['transfer_id'];
-    return typeof transferId === 'string' ? transferId : null;
+    const storedId = row?.['transfer_id'];
+    if (typeof storedId !== 'string') throw new Error('another process has just cleared the id');
+    return storedId;
   }
 
-  setTransferId(reference: string, id: string | null): void {
-    this.#database.prepare('UPDATE payments SET transfer_id = ? WHERE reference = ?').run(id, reference);
+  /** Clears only this id. During an update of the gateway, another process may already have stored the next id. */
+  clearTransferId(reference: string, id: string): void {
+    this.#database
+      .prepare('UPDATE payments SET transfer_id = NULL WHERE reference = ? AND transfer_id = ?')
+      .run(reference, id);
   }
 }
