@@ -150,9 +150,21 @@ describe('a chain with rival branches', () => {
     const position = { site: 'north', sequence: sequence + 1, previous: hash };
     return keys.sealEntry({ ...position, time, key: derivePublicKey(key), operations: [operation] }, key);
   };
-  const recover = (last: Entry, key: KeyObject, { epoch = 1, number = 1, time = TIME } = {}): Entry => {
+  const recover = (
+    last: Entry,
+    key: KeyObject,
+    { epoch = 1, afterEpoch = 0, number = 1, time = TIME } = {},
+  ): Entry => {
     const config = { public_key: derivePublicKey(key), witnesses: ['d', 'e', 'f'] };
-    const order = { type: 'recover', site: 'north', number, epoch, after: last.hash, ...config };
+    const order = {
+      type: 'recover',
+      site: 'north',
+      number,
+      epoch,
+      after: last.hash,
+      after_epoch: afterEpoch,
+      ...config,
+    };
     return append(last, { type: 'order', ...keys.signOrder(order, PRIVATE.operator) }, key, time);
   };
 
@@ -177,9 +189,21 @@ describe('a chain with rival branches', () => {
 
   it('keeps both recoveries if the second continues the first', () => {
     const firstRecovery = recover(first, rivalKey);
-    const whole = [first, firstRecovery, recover(firstRecovery, PRIVATE.stranger, { epoch: 2, number: 2 })];
+    const secondRecovery = recover(firstRecovery, PRIVATE.stranger, { epoch: 2, afterEpoch: 1, number: 2 });
+    const whole = [first, firstRecovery, secondRecovery];
 
     expect(audited(whole)).toMatchObject({ violations: [], entries: 3, abandoned: 0 });
+  });
+
+  it('keeps a recovery if the takeover that replaced it has been replaced in turn', () => {
+    const firstRecovery = recover(first, rivalKey);
+    const replaced = recover(second, generatePrivateKey(), { epoch: 2 });
+    const lastRecovery = recover(firstRecovery, PRIVATE.stranger, { epoch: 3, afterEpoch: 1, number: 2 });
+    const whole = [first, firstRecovery, lastRecovery];
+
+    const result = audited([first, second, replaced, ...whole], { whole });
+
+    expect(result).toMatchObject({ violations: [], entries: 3, abandoned: 2 });
   });
 
   it('abandons the entry that the lost site chose instead of the last kept entry', () => {

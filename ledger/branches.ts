@@ -40,7 +40,7 @@ export class BranchFilter {
   /** The recoveries that lead to the site's current chain. */
   readonly #recoveries: readonly Entry[];
   /** The recoveries that a later recovery has ignored, because it did not know of them. */
-  readonly #replacedRecoveryHashes: ReadonlySet<string>;
+  readonly #replacedRecoveryHashes = new Set<string>();
   readonly #abandonedHashes = new Set<string>();
 
   /** @param lines All stored entries of the site, as lines of JSON. The filter searches them for recoveries. */
@@ -55,12 +55,15 @@ export class BranchFilter {
       if (entry !== null && order !== null) recoveriesByHash.set(entry.hash, { entry, order });
     }
 
-    const recoveries = [...recoveriesByHash.values()];
-    const replaced = recoveries.filter((recovery) => recoveries.some((other) => replaces(other, recovery)));
-    this.#replacedRecoveryHashes = new Set(replaced.map(({ entry }) => entry.hash));
-    this.#recoveries = recoveries
-      .filter((recovery) => !replaced.includes(recovery))
-      .map(({ entry }) => entry);
+    // A recovery that has itself been replaced replaces no other, so the latest recovery is examined first.
+    const latestFirst = [...recoveriesByHash.values()].toSorted((a, b) => compareRecoveries(b, a));
+    const kept: Recovery[] = [];
+    for (const recovery of latestFirst) {
+      if (kept.some((later) => replaces(later, recovery)))
+        this.#replacedRecoveryHashes.add(recovery.entry.hash);
+      else kept.push(recovery);
+    }
+    this.#recoveries = kept.map(({ entry }) => entry);
   }
 
   /** The number of distinct entries that `isAbandoned` has recognised so far. */
@@ -132,10 +135,17 @@ function contradicts(recovery: Entry, entry: Entry): boolean {
 function replaces(later: Recovery, earlier: Recovery): boolean {
   const isSameRecovery =
     later.entry.key === earlier.entry.key && later.entry.previous === earlier.entry.previous;
-  const epochDifference = getRecoveryEpoch(later.order) - getRecoveryEpoch(earlier.order);
-  const isLater = epochDifference === 0 ? later.entry.time > earlier.entry.time : epochDifference > 0;
-  // Along one chain, each order has a higher number than the orders before it.
-  return !isSameRecovery && isLater && later.order.number <= earlier.order.number;
+  if (isSameRecovery || compareRecoveries(later, earlier) <= 0) return false;
+
+  // Epochs only grow along a chain, so a chain that ends in a lower epoch cannot contain the earlier recovery.
+  const maxContinuedEpoch = later.order.after_epoch ?? getRecoveryEpoch(later.order) - 1;
+  return maxContinuedEpoch < getRecoveryEpoch(earlier.order);
+}
+
+/** Orders recoveries from earliest to latest. A repeated takeover can make two recoveries into the same epoch. */
+function compareRecoveries(a: Recovery, b: Recovery): number {
+  const epochDifference = getRecoveryEpoch(a.order) - getRecoveryEpoch(b.order);
+  return epochDifference === 0 ? a.entry.time - b.entry.time : epochDifference;
 }
 
 /** Returns the entry's `recover` order, if the entry's site, position and signing key match that order. */

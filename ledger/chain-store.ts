@@ -205,13 +205,41 @@ export class ChainStore {
    *
    * @returns The entry with the highest ballot, as Paxos would choose it, or null if there is none.
    */
-  async findUnpublishedEntry({ epoch, head, key }: SiteState): Promise<Entry | null> {
+  async findUnpublishedEntry({
+    epoch,
+    head,
+    key,
+  }: Pick<SiteState, 'epoch' | 'head' | 'key'>): Promise<Entry | null> {
     const registers = await this.#readRegisterCopies(epoch);
     const continuingRegisters = registers.filter((register) => {
       const entry = this.#signer.verifyEntry(register.entry, this.#ownSite);
       return entry?.previous === head.hash && entry.key === key;
     });
     return this.#mergeRegisters(continuingRegisters).accepted?.entry ?? null;
+  }
+
+  /**
+   * Finds two different entries that continue our chain: a `copied` entry that a takeover has taken from a vote, and a
+   * `published` entry that the lost site has decided instead. Returns null unless the node has such a pair.
+   */
+  async findRivalEntries(
+    client: LatticeClient,
+    { head, key }: SiteState,
+  ): Promise<Record<'copied' | 'published', Entry> | null> {
+    const sequence = head.sequence + 1;
+    const [ringValues, numberedPage] = await Promise.all([
+      this.#createRing(this.#ownSite).read(client, sequence, sequence + 1),
+      this.#readNumberedKeys(client, this.#ownSite, sequence),
+    ]);
+    const listNextEntries = (valuesBySequence: ValuesBySequence): readonly Entry[] => {
+      const entries = this.#verifyEntries(valuesBySequence.get(sequence) ?? [], this.#ownSite, sequence);
+      return entries.filter((entry) => entry.previous === head.hash && entry.key === key);
+    };
+
+    // A takeover that goes on to propose its recovery also stores the copied entry in the ring.
+    const [copied] = listNextEntries(numberedPage.values);
+    const published = listNextEntries(ringValues).find((entry) => entry.hash !== copied?.hash);
+    return copied === undefined || published === undefined ? null : { copied, published };
   }
 
   /** Checks that the node would accept writes of our site's keys. The write has a condition that never holds. */
@@ -466,8 +494,8 @@ export class ChainStore {
   }
 
   /**
-   * Reads one page of the keys `entry/<sequence>`. The key `entry/checkpoint` sorts after all of them, so the last page
-   * also yields the name of the newest checkpoint.
+   * Reads one page of the keys `entry/<sequence>`, and the name of the newest checkpoint. The key `entry/checkpoint`
+   * sorts after all numbered keys, so it needs a request of its own only if the page is full.
    */
   async #readNumberedKeys(client: LatticeClient, site: string, firstSequence: number) {
     const prefix = this.#toKey(site, 'entry/');
@@ -480,10 +508,7 @@ export class ChainStore {
     })) {
       const keySuffix = key.slice(prefix.length);
       const concurrentValues = [value, ...siblings.map((sibling) => sibling.value)];
-      // A site that was taken over may have written an outdated name concurrently.
-      const names =
-        keySuffix === 'checkpoint' ? concurrentValues.filter((name) => typeof name === 'string') : [];
-      checkpointName = names.toSorted().at(-1) ?? checkpointName;
+      if (keySuffix === 'checkpoint') checkpointName = selectNewestName(concurrentValues);
 
       const isSequenceNumber = /^\d{12}$/.test(keySuffix);
       if (!isSequenceNumber) continue;
@@ -491,7 +516,11 @@ export class ChainStore {
       values.set(Number(keySuffix), concurrentValues);
       if (values.size === ENTRIES_PER_PAGE) break;
     }
-    return { values, checkpointName };
+    if (values.size < ENTRIES_PER_PAGE) return { values, checkpointName };
+
+    const storedName = await client.get(`${prefix}checkpoint`);
+    const nameRecords = storedName === null ? [] : [storedName, ...storedName.siblings];
+    return { values, checkpointName: selectNewestName(nameRecords.map(({ value }) => value)) };
   }
 
   /** Reads the checkpoints from this name on, oldest first, and joins the parts of each checkpoint. */
@@ -618,6 +647,15 @@ function isRivalRecovery(entry: Entry, state: SiteState): boolean {
   const order = findRecoveryOrder(entry);
   // A recovery with our own key stems from an interrupted takeover, which its repetition has replaced.
   return order !== null && getRecoveryEpoch(order) >= state.epoch && entry.key !== state.key;
+}
+
+/**
+ * Selects the newest checkpoint name among concurrently written values, or an empty string if there is none. A site
+ * that was taken over may have written an outdated name.
+ */
+function selectNewestName(values: readonly Json[]): string {
+  const names = values.filter((value) => typeof value === 'string');
+  return names.toSorted().at(-1) ?? '';
 }
 
 function getCheckpointName({ epoch, head }: SiteState): string {

@@ -242,6 +242,7 @@ function addAuthenticatedRoutes(app: Express, service: Service): void {
 /** Submits the valid transfers, waits up to `waitMs` for their outcomes, and returns a result for every transfer. */
 async function submitTransfers(service: Service, transfers: readonly Transfer[], waitMs: number) {
   const { site } = service;
+  await catchUpIfAccountIsUnknown(service, transfers);
   const bookBefore = requireOwnBook(service);
 
   // An id that the site has already accepted is not validated again. It must never get the outcome `invalid`, because
@@ -281,6 +282,24 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
     if (validationError === null) return createTransferResult(service, bookAfter, transfer);
     return { outcome: 'invalid', ...transfer, detail: validationError } as const;
   });
+}
+
+/**
+ * An account that this process does not know may have been opened while the process was behind, and another process may
+ * already have settled the transfer. The process therefore reads the chains before it calls such a transfer invalid.
+ */
+async function catchUpIfAccountIsUnknown(service: Service, transfers: readonly Transfer[]): Promise<void> {
+  const { state } = requireOwnBook(service);
+  const accountNames = new Set(transfers.flatMap(({ from, to }) => [from, to]));
+  if ([...accountNames].every((name) => hasAccount(service.site, name))) return;
+
+  const hasCaughtUp = await service.catchUp(getQuorumSize(state.witnesses.length));
+  if (!hasCaughtUp)
+    throw new Problem(
+      'paused',
+      'A transfer names an account that this process does not know, and too few nodes respond to tell whether that ' +
+        'account is new. Check the nodes, and retry with the same transfer ids.',
+    );
 }
 
 /** Returns why the site cannot accept this new transfer, or null if the transfer is valid. */

@@ -186,11 +186,34 @@ export class Service {
   async readAllChains(): Promise<void> {
     // The iteration also visits the sites that are added while it runs.
     for (const site of this.site.books.keys()) {
-      for (const client of this.#dependencies.nodes.clients) {
-        let mayHaveMoreEntries = true;
-        while (mayHaveMoreEntries) mayHaveMoreEntries = await this.#readPage(client, site);
-      }
+      for (const client of this.#dependencies.nodes.clients) await this.#readToEnd(client, site);
     }
+  }
+
+  /**
+   * Reads the chains of all sites, without waiting for slow nodes.
+   *
+   * @returns True as soon as this many nodes have been read to their end, or false if too many nodes fail.
+   */
+  catchUp(nodeCount: number): Promise<boolean> {
+    const { promise, resolve, reject } = Promise.withResolvers<boolean>();
+    let readCount = 0;
+    const readNode = async (client: LatticeClient): Promise<void> => {
+      for (const site of this.site.books.keys()) await this.#readToEnd(client, site);
+      readCount += 1;
+      if (readCount >= nodeCount) resolve(true);
+    };
+
+    const reads = this.#dependencies.nodes.clients.map((client) =>
+      readNode(client).catch(this.#handleLatticeError),
+    );
+    Promise.all(reads).then(() => resolve(false), reject);
+    return promise;
+  }
+
+  /** Continues a chain with this entry, although the nodes also have a rival entry. Only a takeover may decide that. */
+  applyEntry(entry: Entry): void {
+    this.#step({ type: 'read', site: entry.site, entries: [entry] });
   }
 
   /**
@@ -373,6 +396,11 @@ export class Service {
     reads.pendingSinceByClient.delete(client);
 
     if (mayHaveMoreEntries) await this.#readChain(site);
+  }
+
+  async #readToEnd(client: LatticeClient, site: string): Promise<void> {
+    let mayHaveMoreEntries = true;
+    while (mayHaveMoreEntries) mayHaveMoreEntries = await this.#readPage(client, site);
   }
 
   /** Reads one page of a site's chain from one node. Returns whether that node may have further entries. */

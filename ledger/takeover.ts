@@ -16,6 +16,7 @@ import type { KeyObject } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LatticeError } from '../client/index.ts';
 import { ChainStore, getCheckpointEpoch, hasNewerCheckpoint } from './chain-store.ts';
+import type { Entry } from './core/schema.ts';
 import { findFence, getQuorumSize, hasAllExchangesOfPeer, type SiteState } from './core/state.ts';
 import { NodeClients, toWitnessFields } from './node-clients.ts';
 import { Service } from './service.ts';
@@ -147,6 +148,12 @@ export class Takeover {
       );
     checkAddedSitesAreFenced(plan, state);
 
+    const chosenRival = await this.#chooseAmongRivalEntries(state, plan.lostEpoch + 1, successorKey);
+    if (chosenRival !== null) {
+      service.applyEntry(chosenRival);
+      return `entries of ${state.site} are still arriving`;
+    }
+
     await service.importArchives();
     const obstacle = (await this.#findMissingEntries(state)) ?? this.#findMissingExchanges(plan, state);
     if (obstacle !== null) return obstacle;
@@ -159,6 +166,7 @@ export class Takeover {
       public_key: successorKey,
       ...toWitnessFields(plan.newWitnesses),
       after: state.head.hash,
+      after_epoch: state.epoch,
       epoch: plan.lostEpoch + 1,
     };
     const order = signer.signOrder(orderFields, operatorKey);
@@ -166,6 +174,36 @@ export class Takeover {
     return isRecovered()
       ? null
       : 'a majority of --nodes has not confirmed the recovery. Check them and their clocks';
+  }
+
+  /**
+   * An earlier attempt may have copied an entry from a witness's vote, in whose place the lost site has decided another
+   * entry. If the lost site's nodes have returned since, both entries continue the chain.
+   *
+   * @returns The entry to keep, or null if there is no such pair.
+   */
+  async #chooseAmongRivalEntries(
+    state: SiteState,
+    newEpoch: number,
+    successorKey: string,
+  ): Promise<Entry | null> {
+    if (!this.service.site.chainProblems.has(state.site)) return null;
+
+    const pairs = await Promise.all(
+      this.#nodes.clients.map((client) => this.#chainStore.findRivalEntries(client, state)),
+    );
+    const rivals = pairs.find((pair) => pair !== null);
+    if (rivals === undefined) return null;
+
+    // Payers have receipts only for the published entry. But if a new witness has already voted for a recovery after
+    // the copied entry, Paxos requires the completion of that recovery.
+    const { copied, published } = rivals;
+    const proposedRecovery = await this.#chainStore.findUnpublishedEntry({
+      epoch: newEpoch,
+      head: copied,
+      key: successorKey,
+    });
+    return proposedRecovery === null ? published : copied;
   }
 
   /** Returns why the chain must not continue after this state yet, or null if no source has a later entry. */

@@ -141,6 +141,8 @@ export const Order = z.discriminatedUnion('type', [
     witnesses: Witnesses,
     incarnations: Incarnations,
     after: Hash,
+    /** The epoch of the entry `after`. A takeover names it, because it may skip the epoch of another takeover. */
+    after_epoch: z.int().min(0).optional(),
     epoch: OrderEpoch,
   }),
   z.strictObject({ type: z.literal('fence'), ...commonOrderFields, ...Fence.shape }),

@@ -71,6 +71,45 @@ describe('two takeovers of one site', () => {
     await expectSoundAfterRestart(ledger, [second, south], ['first', 'successor']);
   });
 
+  itInVirtualTime(
+    'lead restarted processes to the later one, behind more than a page of imported entries',
+    async () => {
+      const { ledger, north, south, takeOver } = await startTwoSites(undefined, 75);
+      cutOffNorth(ledger);
+      await payCentavos(north, 72);
+      const { archivePath } = ledger.getDirectory('north');
+      await waitFor(() => expect([...readArchivedLines([archivePath], 'north')]).not.toEqual([]));
+      loseForGood(ledger, north);
+      await takeOverUnseen(ledger, takeOver);
+
+      const second = await takeOver({ ignore: ['other-takeover'], archives: [archivePath] });
+      ledger.lattice.partition(SURVIVING_NODES);
+      await waitFor(() =>
+        expect(listCheckpointNames(ledger, 'n6')).toContainEqual(expect.stringMatching(/^0+2\//)),
+      );
+      await waitFor(() =>
+        expect(JSON.stringify(ledger.lattice.listValues('n3', /ring\/000005/))).toContain('recover'),
+      );
+
+      await expectSoundAfterRestart(ledger, [second, south], ['north', 'successor']);
+    },
+  );
+
+  itInVirtualTime('pass the audit if only the later one has kept an order of the lost site', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await ledger.order(north, { type: 'open-accounts', names: ['dora'] });
+    await payUntilCheckpoint(ledger, north);
+    loseForGood(ledger, north);
+    await takeOverUnseen(ledger, takeOver);
+
+    const archives = [ledger.getDirectory('north').archivePath];
+    const second = await takeOver({ ignore: ['other-takeover'], archives });
+
+    expect(await second.pay(1, { to: 'dora' })).toBe('settled');
+    await expectSound(ledger, [second, south], ['north', 'first', 'successor']);
+  });
+
   itInVirtualTime('stop as forked if no other site could tell them apart', async () => {
     const ledger = new MemoryLedger(newDirectory(), ALL_NODES, { north: NORTH_NODES });
     const north = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
@@ -292,6 +331,63 @@ describe('a command that ends early', () => {
     await waitFor(() => expect(listStoredSequences(ledger, 'n3')).toContain(7));
     await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
   });
+
+  itInVirtualTime('passes the audit if only its repetition has kept an order of the lost site', async () => {
+    const { ledger, north, south, takeOver } = await startTwoSites();
+    cutOffNorth(ledger);
+    await waitUntilDeadlinesPass(north);
+    await payCentavos(north, 1);
+    await ledger.order(north, { type: 'open-accounts', names: ['dora'] });
+    await payCentavos(north, 12);
+    await waitFor(() => expect(listStoredSequences(ledger, 'n1')).not.toContain(1));
+    await takeOver({ beforeWrite: atStep('stores its checkpoint', (command) => command.kill()) });
+    ledger.lattice.heal();
+
+    const successor = await takeOver();
+
+    expect(await successor.pay(1, { to: 'dora' })).toBe('settled');
+    await expectSound(ledger, [successor, south], ['north', 'successor']);
+  });
+
+  const BALANCES_OF_CAIO = [
+    ['takes its first ballot', 0],
+    ['stores its checkpoint', 77],
+  ] as const;
+  for (const [step, balanceOfCaio] of BALANCES_OF_CAIO) {
+    itInVirtualTime(
+      `is completed if it ends when it ${step}, and a rival of the vote that it kept returns`,
+      async () => {
+        const { ledger, north, south, takeOver } = await startWithReplacedVote();
+        await payCentavos(north, 1);
+        await takeOver({ beforeWrite: atStep(step, (command) => command.kill()) });
+        ledger.lattice.heal();
+        await waitForStatus(north, 'fenced');
+
+        const successor = await takeOver();
+
+        expect(successor.getBook().shares.get('caio')).toBe(balanceOfCaio);
+        expect(await successor.pay(1)).toBe('settled');
+        await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
+      },
+    );
+  }
+});
+
+describe('a process that has not read of a new account', () => {
+  itInVirtualTime('does not call a transfer invalid that another process has settled', async () => {
+    const { ledger, north } = await startTwoSites();
+    const lagging = await startServing(ledger, { site: 'north', nodes: ['n6', ...NORTH_NODES] });
+    ledger.lattice.partition([...NORTH_NODES, 'n3', 'n4'], SPARE_NODES);
+    await ledger.order(north, { type: 'open-accounts', names: ['dora'] });
+    const id = `north.${Math.ceil(Date.now() / 1_000) + 30}.rent`;
+    const transfer = { id, from: 'ana', to: 'dora', amount: 1 };
+    expect(await north.sendTransfer(transfer)).toBe('settled');
+
+    expect(await lagging.sendTransfer(transfer)).toBe('paused');
+    ledger.lattice.heal();
+    expect(await lagging.sendTransfer(transfer)).toBe('settled');
+    expect(await lagging.pay(1, { to: 'nobody' })).toBe('bad-request');
+  });
 });
 
 describe('the search for the newest entries', () => {
@@ -376,18 +472,8 @@ describe('the search for the newest entries', () => {
   itInVirtualTime(
     'may keep a vote that the lost site has replaced, and the audit is still sound',
     async () => {
-      let reachesOwnNodes = true;
-      const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
-        isVote && !reachesOwnNodes && LOST_NODES.includes(node) ? NEVER : undefined,
-      );
-      reachesOwnNodes = false;
-      void north.pay(77, { to: 'caio' });
-      await waitFor(() =>
-        expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('caio'),
-      );
-      north.kill();
-      cutOffNorth(ledger);
-      await payUntilCheckpoint(ledger, await startServing(ledger, { site: 'north', nodes: NORTH_NODES }));
+      const { ledger, north, south, takeOver } = await startWithReplacedVote();
+      await payUntilCheckpoint(ledger, north);
 
       const successor = await takeOver();
 
@@ -526,8 +612,12 @@ function itInVirtualTime(title: string, test: () => Promise<void>): void {
 }
 
 /** Starts the north and the south. The north's chain has four payments of 1 centavo, and a checkpoint after three. */
-async function startTwoSites(beforeWriteOfNorth: (write: Write) => unknown = () => {}) {
-  const ledger = new MemoryLedger(newDirectory(), ALL_NODES, { north: NORTH_NODES, south: SOUTH_NODES });
+async function startTwoSites(
+  beforeWriteOfNorth: (write: Write) => unknown = () => {},
+  entriesPerCheckpoint?: number,
+) {
+  const witnessesBySite = { north: NORTH_NODES, south: SOUTH_NODES };
+  const ledger = new MemoryLedger(newDirectory(), ALL_NODES, witnessesBySite, entriesPerCheckpoint);
   const [north, south] = await Promise.all([
     startServing(ledger, { site: 'north', nodes: NORTH_NODES, beforeWrite: beforeWriteOfNorth }),
     startServing(ledger, { site: 'south', nodes: SOUTH_NODES }),
@@ -538,6 +628,38 @@ async function startTwoSites(beforeWriteOfNorth: (write: Write) => unknown = () 
   const takeOver = (options: Partial<TakeoverCommand> = {}) =>
     ledger.takeOver({ ...SUCCESSOR, otherSites: [south], ...options });
   return { ledger, north, south, takeOver };
+}
+
+/**
+ * Starts both sites, and cuts the north off. Only the shared witness has voted for a payment of 77 centavos to caio.
+ * The north's new process does not know that vote, and will decide another entry in its place.
+ */
+async function startWithReplacedVote() {
+  let reachesOwnNodes = true;
+  const twoSites = await startTwoSites(({ isVote, node }) =>
+    isVote && !reachesOwnNodes && LOST_NODES.includes(node) ? NEVER : undefined,
+  );
+  const { ledger, north } = twoSites;
+
+  reachesOwnNodes = false;
+  void north.pay(77, { to: 'caio' });
+  await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('caio'));
+  north.kill();
+  cutOffNorth(ledger);
+  return { ...twoSites, north: await startServing(ledger, { site: 'north', nodes: NORTH_NODES }) };
+}
+
+/** Takes the north over on the spare nodes, which are cut off and lose their process before anybody sees the result. */
+async function takeOverUnseen(
+  { lattice }: Ledger,
+  takeOver: (options: Partial<TakeoverCommand>) => Promise<LedgerProcess>,
+): Promise<void> {
+  const successor = await takeOver({
+    directory: 'first',
+    nodes: SPARE_NODES,
+    beforeWrite: atStep('takes its first ballot', () => lattice.partition(SOUTH_NODES, SPARE_NODES)),
+  });
+  successor.kill();
 }
 
 /** Adds the west on the spare nodes. It draws money from both other sites, and pays 100 centavos. */

@@ -17,6 +17,7 @@ import { readChainLines } from '../../commands/input-files.ts';
 import { ConfigDirectory, generatePrivateKey } from '../../config-directory.ts';
 import type { Book } from '../../core/book.ts';
 import type { SiteStatus } from '../../core/site.ts';
+import type { Transfer } from '../../core/schema.ts';
 import type { SiteState } from '../../core/state.ts';
 import { NodeClients } from '../../node-clients.ts';
 import { createLedgerServer } from '../../server.ts';
@@ -54,8 +55,8 @@ export interface TakeoverCommand extends ProcessOptions {
 }
 
 const TOKEN = 'the-token-of-the-test';
-/** With this weight, a site makes a checkpoint after every three entries. */
-const CHECKPOINT_EVERY = 60;
+/** A checkpoint follows after a number of operations. An entry counts as at least this many. */
+const OPERATIONS_PER_ENTRY = 20;
 const REQUEST_DURATION_MS = 5;
 const NEVER = new Promise<never>(() => {});
 const logger = winston.createLogger({ silent: true });
@@ -67,7 +68,12 @@ export class MemoryLedger {
   readonly #operatorKey = generatePrivateKey();
 
   /** @param path An empty directory. */
-  constructor(path: string, nodes: readonly string[], witnessesBySite: Record<string, readonly string[]>) {
+  constructor(
+    path: string,
+    nodes: readonly string[],
+    witnessesBySite: Record<string, readonly string[]>,
+    entriesPerCheckpoint = 3,
+  ) {
     this.#path = path;
     this.lattice = new MemoryLattice(nodes);
 
@@ -80,7 +86,7 @@ export class MemoryLedger {
     this.signer = new LedgerSigner({
       version: 2,
       operator_key: derivePublicKey(this.#operatorKey),
-      checkpoint_every: CHECKPOINT_EVERY,
+      checkpoint_every: entriesPerCheckpoint * OPERATIONS_PER_ENTRY,
       sites,
       accounts: openingShares.map(([name, share]) => ({ name, shares: sites.map(() => share) })),
     });
@@ -220,10 +226,15 @@ export class LedgerProcess {
   async pay(amount: number, { from = 'ana', to = 'bia', deadlineSeconds = 10 } = {}): Promise<string> {
     const deadline = Math.ceil(Date.now() / 1_000) + deadlineSeconds;
     const id = `${this.options.site}.${deadline}.${crypto.randomUUID()}`;
+    return this.sendTransfer({ id, from, to, amount });
+  }
+
+  /** Works like `pay`, but with an id that the caller has chosen. */
+  async sendTransfer(transfer: Transfer): Promise<string> {
     const response = await this.#sendToServer(new URL('/transfers?wait_ms=15000', this.client.url), {
       method: 'POST',
       headers: { Authorization: `Bearer ${TOKEN}`, 'Content-Type': 'application/json' },
-      body: JSON.stringify({ id, from, to, amount }),
+      body: JSON.stringify(transfer),
     });
 
     const body = (await response.json()) as { readonly outcome: string } | { readonly title: string };
