@@ -95,6 +95,14 @@ export class DrillController {
     if (this.#dependencies.getView().drill?.stage === 'lost') await this.takeOver();
   }
 
+  /** Performs the steps of the drill that are left. Healing the faults would otherwise reconnect a site unrecorded. */
+  async complete(): Promise<void> {
+    await this.completeTakeover();
+
+    const { drill } = this.#dependencies.getView();
+    if (drill?.how === 'isolated' && drill.stage === 'taken-over') await this.returnSite();
+  }
+
   async #measureResult(): Promise<TakeoverResult> {
     const { payers } = this.#dependencies;
     const times = await payers.waitFor(

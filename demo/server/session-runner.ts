@@ -54,9 +54,9 @@ export interface SessionListeners {
 export const NEMESIS_OPTIONS = { allowsProbes: false, proofLimitMs: 0, survivesFailures: true };
 
 /** The properties that the lab checks in a session. */
-const CLAIMS = { ledger: true } as const;
-/** The checkers that apply to a session in addition to the ledger's own checkers. */
-const GENERAL_CHECKER_NAMES = ['limits', 'stays-up'];
+const CLAIMS = { ledger: true, 'optional-takeover': true } as const;
+/** The checkers that apply to a session in addition to `LEDGER_CHECKERS`. */
+const ADDITIONAL_CHECKER_NAMES = ['takeover', 'limits', 'stays-up'];
 
 /** The scenario has no steps of its own, because the visitors inject the faults. */
 const SCENARIO = defineScenario({
@@ -229,7 +229,7 @@ export class SessionRunner {
 function createCheckerExceptions(): Record<string, string> {
   const allCheckers = listCheckers(LATTICE, { claims: CLAIMS, exceptions: {} });
   const skippedCheckers = allCheckers.filter(
-    (checker) => !LEDGER_CHECKERS.includes(checker) && !GENERAL_CHECKER_NAMES.includes(checker.name),
+    (checker) => !LEDGER_CHECKERS.includes(checker) && !ADDITIONAL_CHECKER_NAMES.includes(checker.name),
   );
   return Object.fromEntries(
     skippedCheckers.map((checker) => [

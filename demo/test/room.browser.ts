@@ -6,7 +6,7 @@
  */
 /* oxlint-disable typescript/no-floating-promises -- node:test keeps the promises of its tests itself */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { after, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
@@ -23,6 +23,7 @@ const BUDGET = { timeout: 90_000 };
 /** The initial balances of the ledger's accounts add up to this amount. */
 const ISSUED_CENTS = 4_000_003_000;
 const TABS = ['payments', 'drill', 'lattice', 'table', 'limits'];
+const EVIDENCE_FILE = `${import.meta.dirname}/../../test-results/browser/evidence.tar.gz`;
 const LAB = `${import.meta.dirname}/../../gate/main.ts`;
 
 describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
@@ -343,6 +344,18 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
   });
 
+  step('reconnects an isolated site before it makes a pack, and checks that the site stops', async () => {
+    await page.getByRole('button', { name: 'Only isolate it' }).click();
+    await page.getByText('The north seems lost').waitFor(BUDGET);
+    await evidence(page);
+
+    const results = execFileSync('tar', ['-xzOf', EVIDENCE_FILE, '--wildcards', '*results.json'], {
+      encoding: 'utf8',
+    });
+    assert.match(results, /the old site stopped \d+ ms after it returned/);
+    await page.getByText('Two sites settle payments').waitFor(BUDGET);
+  });
+
   step(
     'turns red when a site is destroyed, and shows the recovery time and the losses of its takeover',
     async () => {
@@ -515,9 +528,8 @@ async function evidence(page: Page): Promise<string> {
     page.getByRole('button', { name: 'Evidence' }).click(),
   ]);
   const verify = (...more: string[]) =>
-    spawnSync(process.execPath, [LAB, 'verify', file, ...more], { encoding: 'utf8' });
-  const file = `${import.meta.dirname}/../../test-results/browser/evidence.tar.gz`;
-  await download.saveAs(file);
+    spawnSync(process.execPath, [LAB, 'verify', EVIDENCE_FILE, ...more], { encoding: 'utf8' });
+  await download.saveAs(EVIDENCE_FILE);
   const { status, stdout } = verify('--trust', /[0-9a-f]{64}/.exec(verify().stdout)?.[0] ?? '');
   assert.equal(status, 0, stdout);
   return stdout;

@@ -9,7 +9,7 @@ import { LEDGER_CHECKERS } from './checkers.ts';
 import { createLedgerLayout } from './layout.ts';
 import { toCallOutcome, formatTransferId, LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import type { Payment } from './operations.ts';
-import { takeoverChecker } from './takeover-checker.ts';
+import { createTakeoverChecker } from './takeover-checker.ts';
 
 type Line = Op | Payment;
 
@@ -262,6 +262,11 @@ describe('a takeover of the north', () => {
     expect(evaluate({ listed: [lost], paidAfter: [repeated] })).toEqual(['money-kept fail']);
   });
 
+  it('does not count the repeated outcome of an old payment as the recovery', () => {
+    const repeatedOutcome = { ...FIRST, invokedAt: 26_000, endedAt: 26_010, responder: 'north-3' };
+    expect(evaluate({ paidAfter: [repeatedOutcome] })).toContain('takeover unknown');
+  });
+
   it.each<[string, string, Drill]>([
     ['a lost payment that is not listed', 'money-kept', { listed: [] }],
     ['a kept payment that is listed', 'money-kept', { listed: [lost, FIRST] }],
@@ -365,10 +370,7 @@ function verdicts({
     ...(isAudited ? [{ ...LEDGER_EVENTS.audit.createOp({ problem: null }), time: 30_000 }] : []),
     ...extra,
   ];
-  const checkers = new CheckerSet(
-    [...LEDGER_CHECKERS, ...(drill === undefined ? [] : [takeoverChecker])],
-    NODES,
-  );
+  const checkers = new CheckerSet([...LEDGER_CHECKERS, createTakeoverChecker(drill !== undefined)], NODES);
   for (const op of lines.flatMap((one) => ('process' in one ? one : opsOfPayment(one)))) checkers.add(op);
   return checkers
     .evaluate()

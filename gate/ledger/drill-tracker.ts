@@ -32,6 +32,8 @@ export class DrillTracker {
   /** This is null until a drill has begun. */
   result: DrillResult | null = null;
   readonly #callTracker = new CallTracker();
+  /** The old site has decided the entries up to this number. The new site only repeats their outcomes. */
+  #lastKeptEntry = Infinity;
 
   /** Takes the next entry of the history. */
   add(op: Op): void {
@@ -50,6 +52,7 @@ export class DrillTracker {
           ...result,
           commandedAt: result.commandedAt ?? time,
         };
+      if (value.step === 'taken-over') this.#lastKeptEntry = value.lastKeptEntry;
       if (value.step === 'listed')
         this.result = { ...result, lostPayments: value.lostPayments, reversedIds: value.reversedIds ?? [] };
       if (value.step === 'returned') this.result = { ...result, returnedAt: time };
@@ -63,7 +66,8 @@ export class DrillTracker {
     const isFromNewSite =
       payment?.outcome === 'settled' &&
       parseTransferId(payment.id).site === result.site &&
-      isSuccessorName(payment.responder ?? '');
+      isSuccessorName(payment.responder ?? '') &&
+      (payment.entry ?? 0) > this.#lastKeptEntry;
     if (isFromNewSite)
       this.result = {
         ...result,

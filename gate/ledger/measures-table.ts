@@ -117,8 +117,10 @@ const LATENCY_ROWS: readonly RowDefinition[] = [
   {
     label: { english: 'Latency, p99', portuguese: 'Latência, p99' },
     definition: {
-      english: 'The payers keep sending during an outage, so its delays are included.',
-      portuguese: 'Os envios continuam durante uma interrupção; seus atrasos estão incluídos.',
+      english:
+        'The payers keep sending for the first eight minutes of an outage, so its delays are included.',
+      portuguese:
+        'Os envios continuam nos primeiros oito minutos de uma interrupção; seus atrasos estão incluídos.',
     },
     formatValue: createLatencyFormatter('p99Ms'),
   },

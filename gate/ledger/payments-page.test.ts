@@ -107,6 +107,7 @@ it('shows the results of each drill, and what a drill that has failed could not 
     createGenesisOp(0),
     createDrillOp(1_000, { step: 'lost', site: 'north' }),
     createDrillOp(3_000, { step: 'commanded' }),
+    createDrillOp(7_000, { step: 'taken-over', site: 'north', lastKeptEntry: 0, newestKnownEntry: 0 }),
     createDrillOp(8_000, { step: 'returned' }),
     createDrillOp(8_750, { step: 'stopped', reason: 'taken over' }),
     createDrillOp(9_000, { step: 'listed', lostPayments, reversedIds: ['north.1.c'] }),

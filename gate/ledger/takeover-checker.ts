@@ -23,19 +23,34 @@ const STOP_LIMIT_MS = 6_000;
 /** An entry should reach the other nodes within 1 s, even during a failover. The limit is three times as long. */
 const REPLICATION_LIMIT_MS = 3_000;
 
-export const takeoverChecker: Checker = {
-  name: 'takeover',
-  claim: 'a lost site pays again soon after one command, and the old site stops if it returns',
-  begin: (_nodes, getSharedState) => {
-    const drillTracker = getSharedState(DrillTracker);
-    const payments = getSharedState(PaymentHistory);
-    const clock = getSharedState(UnstarvedClock);
-    return {
-      add: () => undefined,
-      evaluate: () => clock.annotateFinding(checkTakeover(drillTracker.result, payments, clock)),
-    };
-  },
-};
+/**
+ * Creates the checker `takeover`.
+ *
+ * @param isDrillRequired Whether the run must contain a drill that loses a payment. This is false for a session of the
+ *   demo, whose visitors decide what happens. The checker then gives no result without a drill.
+ */
+export function createTakeoverChecker(isDrillRequired: boolean): Checker {
+  return {
+    name: 'takeover',
+    claim: 'a lost site pays again soon after one command, and the old site stops if it returns',
+    begin: (_nodes, getSharedState) => {
+      const drillTracker = getSharedState(DrillTracker);
+      const payments = getSharedState(PaymentHistory);
+      const clock = getSharedState(UnstarvedClock);
+
+      const evaluate = (): Finding => {
+        const hasLostPayment = payments.abandonedPayments.some(({ outcome }) => outcome === 'settled');
+        const finding = requireCoverage(checkTakeover(drillTracker.result, payments, clock), [
+          hasLostPayment || !isDrillRequired,
+          'the takeover abandoned no settled payment, so the list of lost payments was not tested',
+        ]);
+        return clock.annotateFinding(finding);
+      };
+      const isApplicable = (): boolean => isDrillRequired || drillTracker.result !== null;
+      return { add: () => undefined, isApplicable, evaluate };
+    },
+  };
+}
 
 export interface LossSources {
   readonly payments: PaymentHistory;
@@ -135,14 +150,10 @@ function checkTakeover(drill: DrillResult | null, payments: PaymentHistory, cloc
   const numbers = { recoveryMs: Math.round(drill?.recoveryMs ?? 0), lost: drill?.lostPayments?.length ?? 0 };
 
   const isComplete = drill !== null && drill.recoveryMs !== null && drill.lostPayments !== null;
-  return requireCoverage(
-    createFinding(violations, detail, numbers),
-    [isComplete, 'no site was taken over, or the run ended before its lost payments were listed'],
-    [
-      payments.abandonedPayments.some(({ outcome }) => outcome === 'settled'),
-      'the takeover abandoned no settled payment, so the list of lost payments was not tested',
-    ],
-  );
+  return requireCoverage(createFinding(violations, detail, numbers), [
+    isComplete,
+    'no site was taken over, or the run ended before its lost payments were listed',
+  ]);
 }
 
 function findDelays(

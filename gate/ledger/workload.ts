@@ -35,7 +35,7 @@ import { PauseTracker } from './pause-tracker.ts';
 import { PAYMENTS_PAGE } from './payments-page.ts';
 import { Payers } from './payers.ts';
 import { findProcessFault, PROCESS_FAULTS, type ProcessFault } from './process-faults.ts';
-import { takeoverChecker } from './takeover-checker.ts';
+import { createTakeoverChecker } from './takeover-checker.ts';
 
 /**
  * The history records a fault when the fault is fully active, which may be after its first effect. The measurement of
@@ -61,11 +61,14 @@ interface LedgerSession {
 export function createLedgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
-    claims: { ledger: OptInClaim, takeover: OptInClaim },
+    // With `optional-takeover`, a run need not lose a site, and a takeover is checked only if one happens.
+    claims: { ledger: OptInClaim, takeover: OptInClaim, 'optional-takeover': OptInClaim },
     actions: { ...PROCESS_FAULTS, ...DRILL_ACTIONS },
     createCheckers: (claims) => [
       ...('ledger' in claims ? LEDGER_CHECKERS : []),
-      ...('takeover' in claims ? [takeoverChecker] : []),
+      ...('takeover' in claims || 'optional-takeover' in claims
+        ? [createTakeoverChecker('takeover' in claims)]
+        : []),
     ],
     // A lane is a row in the timeline of a run's report. `f` is the name under which the history records a payment.
     lanes: [createOutcomeLane(PAY_CALL.f)],

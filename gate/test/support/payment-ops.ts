@@ -58,7 +58,7 @@ function toCallOps(call: TestCall, index: number): readonly Op[] {
     f: PAY_CALL.f,
     node: `ledger-${site}`,
     input: { id, from: 'Ana', to: 'Bia', amount: 1, sentMs: START_EPOCH_MS + sentAt, purpose },
-    output: { outcome, responder },
+    output: { outcome, responder, entry: index + 1 },
     outcome: toCallOutcome(outcome),
     invokedAt: sentAt,
     endedAt,
