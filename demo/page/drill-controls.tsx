@@ -2,14 +2,16 @@
  * The buttons and the results of the drill "lose a data centre" on the demo's page. The ledger loses its north site,
  * and the visitor, as the operator, takes that site over on the remaining nodes.
  */
+import { useState } from 'preact/hooks';
 import type { TakeoverResult } from '../room/model.ts';
 import { CommandButton } from './command-button.tsx';
+import { LostPaymentsDialog } from './lost-payments-dialog.tsx';
 import { usePage } from './page-context.ts';
 
 export function DrillControls() {
   const { view, texts } = usePage();
   const { drillView: drillTexts } = texts;
-  const result = view.drill?.result ?? null;
+  const result = (view.closedSession ?? view).drill?.result ?? null;
 
   return (
     <div class="story-controls">
@@ -35,6 +37,7 @@ export function DrillControls() {
 function DrillFigures({ result }: { readonly result: TakeoverResult }) {
   const { texts, formatter } = usePage();
   const { drillView: drillTexts } = texts;
+  const [isListOpen, setIsListOpen] = useState(false);
 
   return (
     <dl class="drill-figures">
@@ -49,7 +52,15 @@ function DrillFigures({ result }: { readonly result: TakeoverResult }) {
         <dt>{drillTexts.lostLabel}</dt>
         <dd>
           <b class={result.lostCount > 0 ? 'is-bad' : ''}>{formatter.formatCount(result.lostCount)}</b>
-          <small>{drillTexts.describeLostAmount(formatter.formatMoney(result.lostAmount))}</small>
+          <small>
+            {drillTexts.describeLostAmount(formatter.formatMoney(result.lostAmount))}{' '}
+            {result.lostCount > 0 && (
+              <button type="button" class="text-button" onClick={() => setIsListOpen(true)}>
+                {drillTexts.listButton}
+              </button>
+            )}
+          </small>
+          {isListOpen && <LostPaymentsDialog result={result} onClose={() => setIsListOpen(false)} />}
         </dd>
       </div>
     </dl>

@@ -47,6 +47,15 @@ export const ENGLISH: PageTexts = {
   limitsIntroduction: 'This ledger demonstrates resilience. It is not a complete payment system.',
   limitDescriptions: [
     {
+      title: 'A takeover can lose settled payments,',
+      explanation: 'namely those that the lost site had not yet sent to another node.',
+    },
+    {
+      title: 'A solvent payer can be refused during a cut,',
+      explanation: 'if the money is on the other side.',
+    },
+    { title: 'Sites are trusted.', explanation: 'Whoever has the key of a site can move money.' },
+    {
       title: 'Every node can read every payment.',
       explanation: 'Payers, payees and amounts are not hidden from the operators of the nodes.',
     },
@@ -73,7 +82,7 @@ export const ENGLISH: PageTexts = {
       explanation: 'The measured times say nothing about real data centres and the networks between them.',
     },
   ],
-  describeSyncStatus: (stateCount) => (stateCount === 1 ? 'In sync' : `${stateCount} different states`),
+  describeSyncStatus: (stateCount) => (stateCount === 1 ? 'In sync' : `${stateCount} versions of the data`),
   describeNodesUp: (upCount, totalCount) => `${upCount} of ${totalCount} nodes up`,
   activeTransport: {
     P2P: 'data over P2P',
@@ -144,6 +153,7 @@ export const ENGLISH: PageTexts = {
     `Payments per second, last two minutes: ${settledPerSecond} settled, ${lateCount} late`,
   measures: {
     heading: 'Service of this ledger, including all deliberate faults',
+    closedHeading: 'Service of the audited ledger, including all deliberate faults',
     availability: {
       label: 'Availability',
       definition:
@@ -234,7 +244,12 @@ export const ENGLISH: PageTexts = {
     recoveryLabel: 'Recovery time after the command',
     describeOutage: (duration) => `${duration} after the loss`,
     lostLabel: 'Settled payments lost',
-    describeLostAmount: (amount) => `${amount} to reimburse, by their receipts`,
+    describeLostAmount: (amount) => `${amount} to reimburse.`,
+    listButton: 'List them',
+    lossExplanation:
+      'This money is back with the payers, so the total is unchanged, but the payees lack it. The signed receipts ' +
+      'are in the evidence pack, as lost-receipts.jsonl.',
+    describeOmittedPayments: (count) => `The pack has ${count} more.`,
   },
   receiptDialog: {
     outcome: 'Outcome',
@@ -319,7 +334,8 @@ export const ENGLISH: PageTexts = {
     }),
     audit: () => ({
       title: 'Audit',
-      hypothesis: 'The books are closed. They match every response that the payers got.',
+      hypothesis:
+        'The books are closed. They match every response that the payers got, except for the listed losses.',
       conclusion:
         'No overdraft, nothing paid twice, and every lost payment is listed. Evidence has the proof.',
     }),
@@ -430,9 +446,9 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
 
 function describeDrill({ how, stage }: DrillView): string {
   if (stage === 'returned')
-    return 'The old north has learned of the takeover, and has stopped itself. Evidence ends the drill.';
+    return 'The old north has learned of the takeover, and has stopped itself. The Evidence button ends the drill.';
   if (stage === 'taken-over')
-    return 'The north is taken over, and pays from the remaining nodes. Evidence ends the drill.';
+    return 'The north is taken over, and pays from the remaining nodes. The Evidence button ends the drill.';
 
   return how === 'destroyed'
     ? 'The north is destroyed. Its money is frozen until the operator takes it over.'
@@ -457,7 +473,7 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
     case 'states':
       return entry.count === 1
         ? 'All nodes are in sync again'
-        : `The nodes have ${entry.count} different states`;
+        : `The nodes have ${entry.count} versions of the data`;
     case 'begun':
       return `Fault: ${formatFaultName(entry.request)}`;
     case 'ended':

@@ -48,6 +48,15 @@ export const PORTUGUESE: PageTexts = {
   limitsIntroduction: 'Este livro-razão demonstra resiliência. Não é um sistema de pagamentos completo.',
   limitDescriptions: [
     {
+      title: 'A contingência pode perder pagamentos liquidados:',
+      explanation: 'aqueles que o site perdido ainda não tinha enviado a outro nó.',
+    },
+    {
+      title: 'Um pagador com saldo pode ser recusado durante um corte,',
+      explanation: 'se o dinheiro está do outro lado.',
+    },
+    { title: 'Confia-se nos sites.', explanation: 'Quem tem a chave de um site pode mover dinheiro.' },
+    {
       title: 'Qualquer nó pode ler qualquer pagamento.',
       explanation: 'Pagadores, recebedores e valores ficam visíveis para quem opera os nós.',
     },
@@ -146,6 +155,7 @@ export const PORTUGUESE: PageTexts = {
     `Pagamentos por segundo, últimos dois minutos: ${settledPerSecond} liquidados, ${lateCount} atrasados`,
   measures: {
     heading: 'Nível de serviço, incluindo as falhas provocadas',
+    closedHeading: 'Nível de serviço do livro auditado, com as falhas provocadas',
     availability: {
       label: 'Disponibilidade',
       definition:
@@ -238,7 +248,12 @@ export const PORTUGUESE: PageTexts = {
     recoveryLabel: 'Recuperação após o comando',
     describeOutage: (duration) => `${duration} após a perda do site`,
     lostLabel: 'Pagamentos liquidados perdidos',
-    describeLostAmount: (amount) => `${amount} a ressarcir, pelos comprovantes`,
+    describeLostAmount: (amount) => `${amount} a ressarcir.`,
+    listButton: 'Ver a lista',
+    lossExplanation:
+      'Este dinheiro voltou aos pagadores; por isso o total não muda, mas ele falta aos recebedores. Os comprovantes ' +
+      'assinados estão no pacote de evidências, em lost-receipts.jsonl.',
+    describeOmittedPayments: (count) => `O pacote traz mais ${count}.`,
   },
   receiptDialog: {
     outcome: 'Resultado',
@@ -321,7 +336,8 @@ export const PORTUGUESE: PageTexts = {
     }),
     audit: () => ({
       title: 'Auditoria',
-      hypothesis: 'Os livros são fechados. Eles batem com cada resposta dada aos pagadores.',
+      hypothesis:
+        'Os livros são fechados. Eles batem com cada resposta dada aos pagadores, exceto as perdas listadas.',
       conclusion:
         'Sem saldo negativo nem duplicidade, e toda perda está listada. A prova está em Evidências.',
     }),

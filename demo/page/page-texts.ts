@@ -217,6 +217,10 @@ interface DrillViewTexts {
   readonly describeOutage: (formattedDuration: string) => string;
   readonly lostLabel: string;
   readonly describeLostAmount: (formattedAmount: string) => string;
+  /** Opens the dialog with the lost payments. The next two texts appear in that dialog. */
+  readonly listButton: string;
+  readonly lossExplanation: string;
+  readonly describeOmittedPayments: (formattedCount: string) => string;
 }
 
 export interface MeasureTexts {
@@ -228,6 +232,8 @@ export interface MeasureTexts {
 /** The texts of the panel with the measures. A note stands below a figure. The functions take formatted numbers. */
 interface MeasuresPanelTexts {
   readonly heading: string;
+  /** The heading while the panel still shows the ledger that was just audited. */
+  readonly closedHeading: string;
   readonly availability: MeasureTexts;
   readonly describeTarget: (percentage: string) => string;
   readonly latency: MeasureTexts;

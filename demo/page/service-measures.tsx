@@ -1,5 +1,5 @@
 /**
- * A panel on the demo's page with the measures by which payment systems are compared, for the current ledger. They show
+ * A panel on the demo's page with the measures by which payment systems are compared, for one ledger. They show
  * how much the faults have affected payers. The evidence pack has the same measures on a printable page.
  */
 import type { MeasuresView } from '../room/model.ts';
@@ -12,11 +12,12 @@ const AVAILABILITY_STEPS = 10_000;
 export function ServiceMeasures() {
   const { view, texts, formatter } = usePage();
   // The view's field `books` holds the state of the ledger.
-  const { books: ledger } = view;
+  const ledger = view.closedSession?.books ?? view.books;
+  const heading = view.closedSession === null ? texts.measures.heading : texts.measures.closedHeading;
 
   return (
-    <section class="panel measures" aria-label={texts.measures.heading}>
-      <h2 class="panel-title">{texts.measures.heading}</h2>
+    <section class="panel measures" aria-label={heading}>
+      <h2 class="panel-title">{heading}</h2>
       {ledger !== null && ledger.measures !== null && (
         <dl>
           <LedgerMeasures measures={ledger.measures} />

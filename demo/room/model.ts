@@ -34,7 +34,7 @@ export interface RoomView {
   readonly lastLogId: number;
   /** The commands that the server is executing, oldest first. */
   readonly runningCommands: readonly Command[];
-  /** The progress of the latest tour, or null if no tour has been started. */
+  /** The progress of the latest tour. It is null before the first tour, and once a visitor has gone on by hand. */
   readonly tour: TourView | null;
   /** The state of the ledger, or null until the first session has opened. */
   readonly books: LedgerView | null;
@@ -42,6 +42,11 @@ export interface RoomView {
   readonly zeca: SpendingView | null;
   /** The drill of the current session, or null if no site has been lost. */
   readonly drill: DrillView | null;
+  /**
+   * The last state of the session that was just audited, until something happens in the next session. The page shows
+   * these results meanwhile, because the faultless figures of a new ledger would seem to deny what visitors have seen.
+   */
+  readonly closedSession: { readonly books: LedgerView; readonly drill: DrillView | null } | null;
   /** The latest conflict that a visitor has created, or null if there has been none. */
   readonly conflict: ConflictView | null;
 }
@@ -312,6 +317,15 @@ export interface TakeoverResult {
   /** The number of settled payments that the new site lacks, although their payers have receipts. */
   readonly lostCount: number;
   readonly lostAmount: number;
+  /** The earliest of those payments. */
+  readonly firstLostPayments: readonly LostPaymentView[];
+}
+
+interface LostPaymentView {
+  readonly id: string;
+  readonly from: string;
+  readonly to: string;
+  readonly amount: number;
 }
 
 /** The progress of a `spend` command, in which the payer Zeca tries to spend his whole balance. */

@@ -114,6 +114,23 @@ describe('the control room', () => {
     );
   });
 
+  it('keeps the results of an audited session and of its tour until the next fault', () => {
+    const createBooks = (name: string, isClosed: boolean) =>
+      ({ name, sites: [], isClosed }) as unknown as LedgerView;
+    const tour = { running: false, steps: [] };
+    const audited = after(0, [
+      { type: 'books', at: 1, books: createBooks('old', false) },
+      { type: 'zeca', at: 2, zeca: { kind: 'far', amount: 1, attempts: [], isOver: true } },
+      { type: 'books', at: 3, books: createBooks('old', true) },
+      { type: 'tour', at: 4, tour },
+      { type: 'books', at: 5, books: createBooks('new', false) },
+    ]);
+    expect(audited).toMatchObject({ closedSession: { books: { name: 'old' } }, tour, zeca: null });
+
+    const afterFault = reduceRoom(audited, { type: 'begun', at: 6, fault: fault(1) });
+    expect(afterFault).toMatchObject({ closedSession: null, tour: null });
+  });
+
   it('tells things in the order in which they happened, though it hears of them later', () => {
     const room = after(0, [
       ...upWith({ n1: A }),

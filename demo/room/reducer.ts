@@ -48,6 +48,7 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
     zeca: null,
     // The drill in which the ledger loses a site.
     drill: null,
+    closedSession: null,
     // The latest write conflict that a visitor has created.
     conflict: null,
   };
@@ -59,7 +60,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
     case 'begun': {
       // A fault has been injected. Its `request` describes which fault was requested.
       const faults = [...room.faults, event.fault].slice(-MAX_FAULTS);
-      return addLogLine({ ...room, faults }, event.at, { type: 'begun', request: event.fault.request });
+      const updatedRoom = { ...clearOldResults(room), faults };
+      return addLogLine(updatedRoom, event.at, { type: 'begun', request: event.fault.request });
     }
     case 'proof':
       return recordVerification(room, event);
@@ -67,14 +69,16 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return markFaultHealed(room, event.id, event.at);
     case 'runningCommands':
       return { ...room, runningCommands: event.runningCommands };
-    case 'tour':
-      return { ...room, tour: event.tour };
+    case 'tour': {
+      const isStart = event.tour.running && room.tour?.running !== true;
+      return { ...(isStart ? clearOldResults(room) : room), tour: event.tour };
+    }
     case 'books':
       return updateLedger(room, event.books, event.at);
     case 'drill':
       return { ...room, drill: event.drill };
     case 'zeca':
-      return { ...room, zeca: event.zeca };
+      return { ...clearOldResults(room), zeca: event.zeca };
     case 'conflict':
       return { ...room, conflict: event.conflict };
     case 'fact': {
@@ -129,6 +133,11 @@ export function listActiveFaults(room: RoomView): readonly FaultView[] {
   return room.faults.filter((fault) => fault.until === null);
 }
 
+/** Removes the results of a finished tour and of an audited session, which must not be mistaken for what follows. */
+function clearOldResults(room: RoomView): RoomView {
+  return { ...room, tour: room.tour?.running === true ? room.tour : null, closedSession: null };
+}
+
 /** Stores the result of a check of whether a fault has taken effect. */
 function recordVerification(room: RoomView, event: Extract<RoomEvent, { readonly type: 'proof' }>): RoomView {
   const checkedFault = room.faults.find((fault) => fault.id === event.id);
@@ -156,6 +165,11 @@ function markFaultHealed(room: RoomView, faultId: number, healedAt: number): Roo
 function updateLedger(room: RoomView, ledger: LedgerView, time: number): RoomView {
   const previousSites = room.books?.sites ?? [];
   let updatedRoom: RoomView = { ...room, books: ledger };
+
+  // Zeca's payments belong to the ledger that is being closed.
+  const isClosing = ledger.isClosed && room.books?.isClosed === false;
+  if (isClosing)
+    updatedRoom = { ...updatedRoom, closedSession: { books: ledger, drill: room.drill }, zeca: null };
 
   for (const [index, site] of ledger.sites.entries()) {
     const wasPaying = previousSites[index]?.isPaying ?? true;

@@ -29,6 +29,8 @@ export interface DrillDependencies {
 const PAYMENTS_WHILE_CUT_OFF = 12;
 /** The drill goes on after this time even if the site has settled fewer payments, as it does in a large cluster. */
 const CUT_OFF_POLL_OPTIONS = { everyMs: 50, budgetMs: 10_000 };
+/** A long isolation loses thousands of payments. The page lists this many, and the evidence pack has all of them. */
+const MAX_SHOWN_LOST_PAYMENTS = 100;
 
 export class DrillController {
   readonly #dependencies: DrillDependencies;
@@ -117,7 +119,10 @@ export class DrillController {
     const drill = payers.drill ?? assert.fail('a takeover follows a loss');
     const lostPayments = await drill.listLostPayments();
     const lostAmount = lostPayments.reduce((sum, { amount }) => sum + amount, 0);
-    return { ...times, lostCount: lostPayments.length, lostAmount };
+    const firstLostPayments = drill.lostReceipts
+      .slice(0, MAX_SHOWN_LOST_PAYMENTS)
+      .map(({ transfer }) => transfer);
+    return { ...times, lostCount: lostPayments.length, lostAmount, firstLostPayments };
   }
 
   #hasLinkToOutside(siteNodes: readonly string[]): boolean {

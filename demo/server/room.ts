@@ -74,7 +74,7 @@ const OBSTACLE_MESSAGES: Readonly<Record<CommandObstacle, readonly [string, stri
     'Os livros estão fechados para a auditoria. Aguarde.',
   ],
   drill: [
-    'This is not possible at this stage of the drill. Evidence ends the drill, and starts a new ledger.',
+    'This is not possible at this stage of the drill. The Evidence button ends it, and starts a new ledger.',
     'Isto não é possível nesta etapa do simulado. O botão Evidências o encerra e inicia um novo livro-razão.',
   ],
   busy: [

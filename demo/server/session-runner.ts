@@ -22,6 +22,7 @@ import type { WorkloadClients, Death, RunContext, Run, Target } from 'aethel-cha
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { startCpuSampling } from '../../gate/cpu-sampler.ts';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
+import { formatReceiptLines } from '../../gate/ledger/gateway.ts';
 import { Payers } from '../../gate/ledger/payers.ts';
 import { LATTICE } from '../../gate/target.ts';
 import { computePayerSlowdown } from './load-limits.ts';
@@ -187,6 +188,10 @@ export class SessionRunner {
     if (!hasLedgerStarted) throw new Error(results.reasons.join('; '));
 
     writeFileSync(path.join(runDirectory, 'genesis.json'), genesisJson);
+    const lostReceipts = payers?.drill?.lostReceipts ?? [];
+    if (lostReceipts.length > 0)
+      writeFileSync(path.join(runDirectory, 'lost-receipts.jsonl'), formatReceiptLines(lostReceipts));
+
     const evidencePackPath = `${runDirectory}.evidence.tar.gz`;
     await packEvidence({
       run: runDirectory,

@@ -78,6 +78,11 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       }
       await page.getByText('12 of 12 hypotheses confirmed').waitFor(BUDGET);
       console.log(`the tour took ${seconds(performance.now() - startedAt)} s`);
+      // A new ledger has started, but the page still shows what the audience has seen.
+      await page.getByText('Two sites settle payments').waitFor(BUDGET);
+      await page.getByRole('heading', { name: 'Service of the audited ledger' }).waitFor(BUDGET);
+      assert.ok((await readMeasure(page, 'availability')) < 100);
+      assert.ok((await readMeasure(page, 'lost')) > 0);
       await screenshot(page, 'tour-end');
       assert.match(await evidence(page), /control-room.*pass/i);
       await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
@@ -335,6 +340,14 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByRole('button', { name: 'Reconnect the old site' }).click();
     await page.getByText('has stopped itself').waitFor(BUDGET);
     await screenshot(page, 'drill-returned');
+
+    await page.getByRole('button', { name: 'List them' }).click();
+    const list = page.getByRole('dialog', { name: 'Settled payments lost' });
+    const shownCount = Math.min(await readMeasure(page, 'lost'), 100);
+    await shows(() => list.locator('dt').count(), shownCount);
+    await screenshot(page, 'drill-lost-payments');
+    assert.deepEqual(await axe(page), []);
+    await list.getByRole('button', { name: 'Close' }).click();
   });
 
   step('hands out a pack of the session that `verify` accepts, and goes on paying', async () => {
@@ -342,6 +355,9 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     assert.match(verified, /control-room/);
     assert.doesNotMatch(verified, /REFUSED|\bFAIL\b/);
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
+
+    const lostReceipts = readFromEvidence('lost-receipts.jsonl').split('\n');
+    assert.equal(lostReceipts.length, await readMeasure(page, 'lost'));
   });
 
   step('reconnects an isolated site before it makes a pack, and checks that the site stops', async () => {
@@ -349,10 +365,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText('The north seems lost').waitFor(BUDGET);
     await evidence(page);
 
-    const results = execFileSync('tar', ['-xzOf', EVIDENCE_FILE, '--wildcards', '*results.json'], {
-      encoding: 'utf8',
-    });
-    assert.match(results, /the old site stopped \d+ ms after it returned/);
+    assert.match(readFromEvidence('results.json'), /the old site stopped \d+ ms after it returned/);
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
   });
 
@@ -533,6 +546,11 @@ async function evidence(page: Page): Promise<string> {
   const { status, stdout } = verify('--trust', /[0-9a-f]{64}/.exec(verify().stdout)?.[0] ?? '');
   assert.equal(status, 0, stdout);
   return stdout;
+}
+
+/** Returns the text of a file in the pack that `evidence` has last downloaded. */
+function readFromEvidence(fileName: string): string {
+  return execFileSync('tar', ['-xzOf', EVIDENCE_FILE, fileName], { encoding: 'utf8' });
 }
 
 /** Waits for a picture. A busy machine may show another one for a moment, for example when heartbeats come late. */

@@ -9,6 +9,12 @@ import type { History } from 'aethel-chaos/plugin';
 import { toCallOutcome, PAY_CALL, type Payment, type Transfer } from './operations.ts';
 import type { LedgerProcess, PaymentResultWithReceipt } from './ledger-process.ts';
 
+export interface KeptReceipt {
+  readonly transfer: Transfer;
+  readonly outcome: Payment['outcome'];
+  readonly receipt: object;
+}
+
 /** A payment that has no final result yet. */
 interface PendingPayment {
   readonly transfer: Transfer;
@@ -38,8 +44,8 @@ export class Gateway {
   processes: readonly LedgerProcess[];
   /** The process to which new payments and retries go by default. */
   preferredProcess: LedgerProcess;
-  /** The signed receipts of all settled and rejected payments. */
-  readonly receipts: object[] = [];
+  /** The signed receipts of all settled and rejected payments, each with its transfer. */
+  readonly receipts: KeptReceipt[] = [];
   readonly #history: History;
   readonly #pendingPayments = new Set<PendingPayment>();
   /** The exponential moving average of the latency of steady payments. */
@@ -119,7 +125,7 @@ export class Gateway {
 
     const result = await pendingResult;
     const { receipt, ...resultWithoutReceipt } = result;
-    if (receipt !== undefined) this.receipts.push(receipt);
+    if (receipt !== undefined) this.receipts.push({ transfer, outcome: result.outcome, receipt });
     call.complete(toCallOutcome(result.outcome), resultWithoutReceipt);
     return result;
   }
@@ -177,4 +183,9 @@ export class Gateway {
     }
     return hasCompletedPayment;
   }
+}
+
+/** Formats receipts as lines of JSON, which the ledger's commands `receipt` and `lost` read. */
+export function formatReceiptLines(receipts: readonly KeptReceipt[]): string {
+  return receipts.map(({ receipt }) => JSON.stringify(receipt)).join('\n');
 }

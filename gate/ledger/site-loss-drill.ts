@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { LimitExceededError, type InferOp, type RunContext } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
-import type { Gateway } from './gateway.ts';
+import { formatReceiptLines, type Gateway, type KeptReceipt } from './gateway.ts';
 import type { Ledger } from './ledger.ts';
 import type { LedgerProcess } from './ledger-process.ts';
 import { LEDGER_EVENTS, type LostPayment } from './operations.ts';
@@ -59,6 +59,7 @@ export class SiteLossDrill {
   readonly #payers: DrillPayers;
   readonly #oldProcesses: readonly LedgerProcess[];
   #isTakenOver = false;
+  #lostReceipts: readonly KeptReceipt[] = [];
 
   /** Use `Payers.beginDrill`, which makes sure that the lost payments are listed at the end of the run. */
   constructor(lab: RunContext, payers: DrillPayers, site: string) {
@@ -74,6 +75,11 @@ export class SiteLossDrill {
 
   get isTakenOver(): boolean {
     return this.#isTakenOver;
+  }
+
+  /** One receipt for each payment that `listLostPayments` has last listed. */
+  get lostReceipts(): readonly KeptReceipt[] {
+    return this.#lostReceipts;
   }
 
   /** Kills the site's processes, and deletes their directory with the key and the archive. */
@@ -157,7 +163,7 @@ export class SiteLossDrill {
     // The receipts are saved first, so that none is newer than the export.
     const { receipts } = this.#payers.getGateway(this.site);
     const receiptFile = path.join(ledger.directory, 'receipts.jsonl');
-    writeFileSync(receiptFile, receipts.map((receipt) => JSON.stringify(receipt)).join('\n'));
+    writeFileSync(receiptFile, formatReceiptLines(receipts));
 
     let output = '';
     await this.#payers.waitFor(
@@ -176,6 +182,13 @@ export class SiteLossDrill {
     }));
     const reversedIds = [...output.matchAll(REVERSED_PAYMENT_PATTERN)].map(([, id = '']) => id);
     this.#record({ step: 'listed', lostPayments, reversedIds });
+
+    const lostIds = new Set(lostPayments.map(({ id }) => id));
+    const lostReceipts = receipts.filter(
+      ({ transfer, outcome }) => outcome === 'settled' && lostIds.has(transfer.id),
+    );
+    // A payer who has repeated a transfer has several receipts for it.
+    this.#lostReceipts = [...new Map(lostReceipts.map((kept) => [kept.transfer.id, kept])).values()];
     return lostPayments;
   }
 
