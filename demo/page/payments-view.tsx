@@ -36,12 +36,12 @@ export function PaymentsView({ children }: { readonly children: ComponentChildre
     return <p class="story quiet">{texts.paymentsView.describeSituation({ type: 'closed' }, formatter)}</p>;
 
   const situation = determineSituation(view, ledger);
-  // While the guided tour runs, its own caption explains the situation.
-  const isTourRunning = view.tour?.running === true;
+  // The caption of the guided tour takes the place of the sentence, unless something is wrong after the tour.
+  const hasCaptionInstead = view.tour !== null && (view.tour.running || situation.type === 'well');
 
   return (
     <div class="story" tabIndex={0} role="group" aria-label={texts.payments}>
-      {!isTourRunning && (
+      {!hasCaptionInstead && (
         <p class={`now is-${situation.type}`} role="status">
           {texts.paymentsView.describeSituation(situation, formatter)}
         </p>

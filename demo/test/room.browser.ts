@@ -79,7 +79,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       await page.getByText('12 of 12 hypotheses confirmed').waitFor(BUDGET);
       console.log(`the tour took ${seconds(performance.now() - startedAt)} s`);
       // A new ledger has started, but the page still shows what the audience has seen.
-      await page.getByText('Two sites settle payments').waitFor(BUDGET);
+      await page.getByRole('button', { name: 'Destroy the north', disabled: false }).waitFor(BUDGET);
       await page.getByRole('heading', { name: 'Service of the audited ledger' }).waitFor(BUDGET);
       assert.ok((await readMeasure(page, 'availability')) < 100);
       assert.ok((await readMeasure(page, 'lost')) > 0);
@@ -294,8 +294,10 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
   });
 
   step('keeps both sides of a conflict, and one value once it is settled', async () => {
+    // An earlier step has left a conflict on the page, which stays until the new conflict has arisen.
+    const oldKey = await page.locator('.conflict code').innerText();
     await page.getByRole('button', { name: 'Create a conflict' }).click();
-    const card = page.locator('.conflict');
+    const card = page.locator('.conflict', { hasNot: page.getByText(oldKey, { exact: true }) });
     await card.getByText('kept as well').waitFor(BUDGET);
     await screenshot(page, 'conflict');
     await card.getByRole('button', { name: 'Resolve it' }).click();
