@@ -125,10 +125,10 @@ describe('the control room', () => {
       { type: 'tour', at: 4, tour },
       { type: 'books', at: 5, books: createBooks('new', false) },
     ]);
-    expect(audited).toMatchObject({ closedSession: { books: { name: 'old' } }, tour, zeca: null });
+    expect(audited).toMatchObject({ closedSession: { books: { name: 'old' } }, tour, zeca: { amount: 1 } });
 
     const afterFault = reduceRoom(audited, { type: 'begun', at: 6, fault: fault(1) });
-    expect(afterFault).toMatchObject({ closedSession: null, tour: null });
+    expect(afterFault).toMatchObject({ closedSession: null, tour: null, zeca: null });
   });
 
   it('tells things in the order in which they happened, though it hears of them later', () => {

@@ -135,7 +135,9 @@ export function listActiveFaults(room: RoomView): readonly FaultView[] {
 
 /** Removes the results of a finished tour and of an audited session, which must not be mistaken for what follows. */
 function clearOldResults(room: RoomView): RoomView {
-  return { ...room, tour: room.tour?.running === true ? room.tour : null, closedSession: null };
+  const tour = room.tour?.running === true ? room.tour : null;
+  const zeca = room.closedSession === null ? room.zeca : null;
+  return { ...room, tour, zeca, closedSession: null };
 }
 
 /** Stores the result of a check of whether a fault has taken effect. */
@@ -166,10 +168,8 @@ function updateLedger(room: RoomView, ledger: LedgerView, time: number): RoomVie
   const previousSites = room.books?.sites ?? [];
   let updatedRoom: RoomView = { ...room, books: ledger };
 
-  // Zeca's payments belong to the ledger that is being closed.
   const isClosing = ledger.isClosed && room.books?.isClosed === false;
-  if (isClosing)
-    updatedRoom = { ...updatedRoom, closedSession: { books: ledger, drill: room.drill }, zeca: null };
+  if (isClosing) updatedRoom = { ...updatedRoom, closedSession: { books: ledger, drill: room.drill } };
 
   for (const [index, site] of ledger.sites.entries()) {
     const wasPaying = previousSites[index]?.isPaying ?? true;

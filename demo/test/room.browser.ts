@@ -114,6 +114,10 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       /settled.*R\$1,000\.00.*Zeca.*Aurora.*North.*signature is valid/s,
     );
     await screenshot(page, 'receipt');
+    await page.setViewportSize({ width: 390, height: 844 });
+    await screenshot(page, 'phone-receipt');
+    assert.ok(await receipt.evaluate((dialog) => dialog.getBoundingClientRect().right <= 390));
+    await page.setViewportSize({ width: 1280, height: 720 });
     assert.deepEqual(await axe(page), []);
     const [download] = await Promise.all([
       page.waitForEvent('download', BUDGET),
@@ -442,8 +446,9 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       assert.deepEqual(await axe(phone), []);
       assert.ok(await phone.locator('.story').evaluate((story) => story.scrollWidth <= story.clientWidth));
 
-      await phone.locator('.attempt button').first().click();
-      await screenshot(phone, `phone-receipt-${language}`);
+      await phone.locator('[data-tab="drill"]').click();
+      await phone.locator('[data-measure="lost"] button').click();
+      await screenshot(phone, `phone-lost-payments-${language}`);
       await phone.keyboard.press('Escape');
       for (const view of TABS) {
         await phone.locator(`[data-tab="${view}"]`).click();
