@@ -17,6 +17,11 @@ interface Answer {
 
 const TRANSFERS = integerFromEnv('TRANSFERS', 50_000);
 const BATCH = 1_000;
+/**
+ * The calls of Docker block the event loop for seconds. `fetch` would then miss that a process has closed an idle
+ * connection, and would send the next request on it.
+ */
+const NO_KEEP_ALIVE = { Connection: 'close' };
 const ports = await reserveFreePorts(5);
 const [north = 0, south = 0, north2 = 0, , successor = 0] = ports;
 const env = {
@@ -118,9 +123,9 @@ it(`settles ${TRANSFERS} transfers within its memory limits, starts again, and i
   await untilServing();
   process.stderr.write(`a start took ${Math.round(performance.now() - restartedAt)} ms\n`);
   for (const [site, port] of Object.entries({ north, south })) {
-    const text = await (
-      await fetch(`http://127.0.0.1:${port}/export`, { headers: { Authorization: `Bearer ${token}` } })
-    ).text();
+    const headers = { ...NO_KEEP_ALIVE, Authorization: `Bearer ${token}` };
+    const response = await fetch(`http://127.0.0.1:${port}/export`, { headers });
+    const text = await response.text();
     const [container = ''] = compose('ps', '--quiet', `${site}-1`).split('\n');
     docker(['exec', '--interactive', container, 'sh', '-c', `cat > /ledger/${site}/export.jsonl`], text);
   }
@@ -152,7 +157,7 @@ function transferOf(site: string, name: string, amount: number) {
 }
 
 async function pay(port: number, transfers: readonly object[]): Promise<readonly Answer[]> {
-  const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
+  const headers = { ...NO_KEEP_ALIVE, Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
   const init = { method: 'POST', headers, body: JSON.stringify(transfers) };
   const answer = await fetch(`http://127.0.0.1:${port}/transfers?wait_ms=30000`, init);
   return ((await answer.json()) as { readonly transfers: readonly Answer[] }).transfers;
@@ -161,7 +166,7 @@ async function pay(port: number, transfers: readonly object[]): Promise<readonly
 async function untilServing(processPorts = ports.slice(0, 4)): Promise<void> {
   for (const port of processPorts) {
     const isServing = () =>
-      fetch(`http://127.0.0.1:${port}/health`).then(
+      fetch(`http://127.0.0.1:${port}/health`, { headers: NO_KEEP_ALIVE }).then(
         ({ ok }) => ok || null,
         () => null,
       );
