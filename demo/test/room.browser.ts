@@ -321,17 +321,6 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.locator('.log').getByText('greeting was written on node1').waitFor(BUDGET);
   });
 
-  step('says so when the lab falls silent, and goes on by itself when it is back', async () => {
-    demo.signal('SIGSTOP');
-    try {
-      await page.locator('.standing').getByText('Connection to the lab lost').waitFor(BUDGET);
-    } finally {
-      demo.signal('SIGCONT');
-    }
-    await page.locator('.standing').getByText('In sync').waitFor(BUDGET);
-    await moreWrites(page, 10);
-  });
-
   step('states its limits', async () => {
     await page.getByRole('button', { name: 'Limits' }).click();
     const text = await page.locator('.limits').innerText();
@@ -388,6 +377,18 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       await screenshot(page, 'drill-taken-over');
     },
   );
+
+  // Freezing the lab also stops its payers, which spoils the check of pauses. No later step looks at the checks.
+  step('says so when the lab falls silent, and goes on by itself when it is back', async () => {
+    demo.signal('SIGSTOP');
+    try {
+      await page.locator('.standing').getByText('Connection to the lab lost').waitFor(BUDGET);
+    } finally {
+      demo.signal('SIGCONT');
+    }
+    await page.locator('.standing').getByText('In sync').waitFor(BUDGET);
+    await moreWrites(page, 10);
+  });
 
   step(
     'has shown one total all the time, which is the sum of the sites and the money in transit',
@@ -522,7 +523,7 @@ async function takeOver(page: Page): Promise<void> {
   await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
   assert.ok((await readMeasure(page, 'recovery')) > 0);
   assert.ok((await readMeasure(page, 'lost')) > 0);
-  assert.equal(await page.locator('.checks [data-verdict="fail"]').count(), 0);
+  assert.deepEqual(await page.locator('.checks [data-verdict="fail"]').allInnerTexts(), []);
   console.log((await page.locator('.drill-figures').innerText()).replaceAll('\n', ' · '));
 }
 
