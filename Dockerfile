@@ -3,10 +3,10 @@
 #
 #   with a registry     docker build -t aethel/node:dev .
 #   without one         scripts/bootstrap/base-image.sh
-#                       docker build --build-arg BASE_IMAGE=aethel/base:24 -t aethel/node:dev .
+#                       docker build --build-arg BASE_IMAGE=aethel/base:26 -t aethel/node:dev .
 #
 # Behind a proxy that intercepts TLS, where the base image does not trust it, add: --secret id=ca,src=/path/to/ca.pem
-ARG BASE_IMAGE=node:24-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 
 FROM ${BASE_IMAGE} AS build
 WORKDIR /build

@@ -6,7 +6,7 @@
 # data"). Compose names the project after this directory. Two checkouts whose directories have the same name need -p or
 # COMPOSE_PROJECT_NAME. Add overlays with compose/enable.sh: a command with -f drops those that it does not name.
 #
-#   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:24, see docs/how-to/offline.md)
+#   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:26, see docs/how-to/offline.md)
 #   AETHEL_TAG          tag of aethel/node (dev)
 #   AETHEL_PORTS        ports on 127.0.0.1, at least one per replica, such as 8000-8019. Podman takes no range (0: any)
 #   AETHEL_API_TOKEN    the bearer token that clients need for writes; default: a random one, which this prints:
@@ -48,7 +48,7 @@ services:
     build:
       context: .
       args:
-        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     depends_on:
       init:
         condition: service_completed_successfully

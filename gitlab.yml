@@ -17,8 +17,8 @@
 # The service docker:dind needs a privileged runner. If your runner mounts its own engine's socket instead, set
 # `services: []` and the variable `DOCKER_HOST: unix:///var/run/docker.sock` in your job.
 .aethel-chaos:
-  # Any image with Debian 12, git and Node 20 or newer will do.
-  image: node:24-bookworm
+  # Any image with Debian 12, git and Node 26 or newer will do.
+  image: node:26-bookworm
   services:
     - name: docker:28-dind
       alias: docker

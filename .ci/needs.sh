@@ -1,9 +1,7 @@
 # shellcheck shell=bash
 # Installs what the steps of CI need. Each function does nothing where its work is already done.
 
-# The npm of Node 20. Newer versions hide faults that its users meet, such as the missing node_modules/.bin/node.
-readonly NPM_VERSION=10.8.2
-readonly LOCAL_BASE_IMAGE=aethel/base:24
+readonly LOCAL_BASE_IMAGE=aethel/base:26
 
 # install_needs 'NEED...': installs the npm packages and these needs, side by side. Fails if one installation fails.
 install_needs() {
@@ -29,7 +27,7 @@ install_needs() {
   local base_image_job=''
   if "$needs_docker"; then
     scripts/bootstrap/docker-engine.sh || return 1
-    if has_local_base_image || ! docker pull --quiet node:24-bookworm-slim; then
+    if has_local_base_image || ! docker pull --quiet node:26-bookworm-slim; then
       # Two runs of apt cannot work side by side, so the image's build must not start one.
       install_programs debootstrap || return 1
       run_in_background run_as_root scripts/bootstrap/base-image.sh
@@ -40,7 +38,7 @@ install_needs() {
   local programs_job=$!
 
   local job status=0
-  install_packages npx --yes "npm@$NPM_VERSION" || status=1
+  install_packages || status=1
   for job in $base_image_job $programs_job; do wait "$job" || status=1; done
   return "$status"
 }
@@ -53,16 +51,15 @@ run_in_background() {
   ) &
 }
 
-# install_packages NPM_COMMAND...: runs `ci` of that npm, unless node_modules is as this function left it.
+# Runs `npm ci`, unless node_modules is as this function left it.
 install_packages() {
   local stamp=node_modules/.ci-stamp
-  if [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(describe_packages "$@")" ]; then return 0; fi
-  echo "$* ci"
-  "$@" ci && describe_packages "$@" >"$stamp"
+  if [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(describe_packages)" ]; then return 0; fi
+  echo 'npm ci'
+  npm ci && describe_packages >"$stamp"
 }
 
 describe_packages() {
-  echo "$*"
   cksum package.json package-lock.json node_modules/.package-lock.json
 }
 

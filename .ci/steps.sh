@@ -52,7 +52,7 @@ step simulations full '' 'twenty simulated nodes keep the promises, and simulate
   npm run sim -- liars --seeds 200'
 step lint-ci full docker 'the workflows and the scripts of CI are well-formed' \
   'require_micromamba; npm run test:system -- test/ci/lint'
-step templates full docker 'action.yml and gitlab.yml work with Node 20 and npm 10' \
+step templates full docker 'action.yml and gitlab.yml work in a new container' \
   'npm run test:system -- test/ci/steps'
 step projects full docker 'the lab checks projects that it does not know' \
   'npm run test:system -- chaos/test/targets gate/test/compose-target'
@@ -82,7 +82,7 @@ step documents full 'docker namespaces http-tools' 'the commands of the README, 
   'run_as_root npm run test:system -- test/documents'
 step browser-compose full 'docker browser' 'the control room works under compose' \
   'DEMO=compose npm run test:browser'
-step node-versions full '' 'the npm scripts work with Node 20, 22 and 24, each with its own npm' \
+step node-versions full '' 'the npm scripts work with the first Node 26, and with the latest npm' \
   'npm run test:system -- test/platforms/node-versions'
 step powershell full '' "PowerShell passes the README's commands on unchanged" \
   'require_micromamba; npm run test:system -- test/platforms/powershell'

@@ -12,8 +12,6 @@ updates:
         patterns: [libp2p, '@libp2p/*', '@chainsafe/*', '@multiformats/*', multiformats]
       opentelemetry:
         patterns: ['@opentelemetry/*']
-      pinned-node:
-        patterns: ['node-bin-darwin-*', 'node-darwin-*', 'node-linux-*', 'node-win-*']
       tools:
         dependency-type: development
         update-types: [minor, patch]

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parse, stringify } from './json.ts';
 
 const circular: unknown[] = [];
 circular.push(circular);
 
-it('reads back any JSON value', () => {
-  fc.assert(
+it('reads back any JSON value', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       expect(parse(stringify(value, 'value'))).toEqual(value);
     }),

@@ -1,5 +1,5 @@
 # The control room beside the nodes of docker compose (compose/demo.yml): the lab, the ledger and the page.
-ARG BASE_IMAGE=node:24-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /room
 COPY package.json package-lock.json .npmrc ./

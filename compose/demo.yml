@@ -3,7 +3,7 @@
 #   docker compose -p aethel-demo -f docker-compose.yml -f compose/demo.yml up --build --scale node=5
 #
 # Then open http://127.0.0.1:7000.
-# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
+# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:26.
 #
 # The control service holds the Docker engine's socket, which is as good as root on this machine. It kills and freezes
 # the nodes' containers and puts a side container with NET_ADMIN beside each. Use it for demonstrations on your own
@@ -19,7 +19,7 @@ services:
       context: .
       dockerfile: compose/demo.Dockerfile
       args:
-        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     pull_policy: build
     depends_on:
       node:
@@ -49,7 +49,7 @@ services:
       context: chaos/backends/docker
       dockerfile: faults.Dockerfile
       args:
-        BASE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+        BASE: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     pull_policy: never
     command: ['true']
     network_mode: none

@@ -1,5 +1,5 @@
 # The ledger (compose/ledger.yml). Node runs its TypeScript as it is.
-ARG BASE_IMAGE=node:24-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./

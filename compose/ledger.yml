@@ -11,7 +11,7 @@
 #
 #   docker compose -p aethel-ledger -f docker-compose.yml -f compose/ledger.yml up --detach north-3
 #
-# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
+# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:26.
 x-ledger: &ledger
   image: aethel/ledger:${AETHEL_TAG:-dev}
   pull_policy: never
@@ -100,7 +100,7 @@ services:
       context: .
       dockerfile: compose/ledger.Dockerfile
       args:
-        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     command: >-
       init --dir /ledger --lattice-token-file /ledger/operator/lattice.token
       --accounts ana=100000 bia=100000 caio=100000

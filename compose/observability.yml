@@ -5,7 +5,7 @@
 #   http://127.0.0.1:9090   Prometheus, with the alerts of compose/observability/alerts.yml
 #   http://127.0.0.1:9093   Alertmanager: who is told what (compose/observability/alertmanager.yml)
 #
-# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
+# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:26.
 # Grafana shows compose/observability/dashboard.json (docs/how-to/monitor.md, "Alerts").
 x-watcher: &watcher
   image: aethel/watch:${AETHEL_TAG:-dev}

@@ -69,7 +69,7 @@ export async function packLab(job: ReleaseJob): Promise<void> {
   // replace those in the published package, following the convention of pnpm and Yarn.
   const { publishConfig, ...commonFields } = manifest;
   // These fields serve only the tests. Setting them to undefined leaves them out of the written JSON.
-  const omittedFields = { scripts: undefined, devDependencies: undefined, optionalDependencies: undefined };
+  const omittedFields = { scripts: undefined, devDependencies: undefined };
   await packNpmPackage(job, { ...commonFields, ...omittedFields, ...publishConfig });
 }
 
@@ -104,7 +104,7 @@ async function buildPrograms(outdir: string): Promise<void> {
     },
     outExtension: { '.js': '.mjs' },
     format: 'esm',
-    target: 'node24',
+    target: 'node26',
     // Splitting puts dynamically imported modules into separate files. The start-up code can then run before Node.js
     // parses the rest of the program.
     splitting: true,
@@ -129,7 +129,7 @@ async function buildApi(outdir: string): Promise<void> {
     outdir,
     entryPoints: ['chaos/api/index.ts', 'chaos/api/jest.ts', 'chaos/api/lab-process.ts'],
     format: 'cjs',
-    target: 'node20',
+    target: 'node26',
     // CommonJS has no `import.meta.url`, so the banner defines a variable that takes its place.
     define: { 'import.meta.url': 'moduleUrl' },
     banner: { js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href;" },

@@ -95,7 +95,7 @@ async function buildBundle(outputName: string, entryPoint: string): Promise<Meta
     splitting: true,
     platform: 'node',
     format: 'esm',
-    target: 'node24',
+    target: 'node26',
     external: NATIVE_PACKAGES,
     // Only whitespace is minified, and lines stay short, so that stack traces remain readable.
     minifyWhitespace: true,

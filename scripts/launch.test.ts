@@ -1,19 +1,12 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, globSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import manifest from '../package.json' with { type: 'json' };
-import { newDirectory } from '../chaos/test/support/directory.ts';
 import { needs, SIGNALS } from '../chaos/test/support/requirements.ts';
 
-const PINNED_PACKAGE = `node-${process.platform === 'win32' ? 'win' : process.platform}-${process.arch}`;
-
-/** Makes this Node look like Node 20, which cannot replace its own process. */
-const AS_NODE_20 = [
-  '--import',
-  `data:text/javascript,delete process.execve; Object.defineProperty(process.versions, 'node', { value: '20.1.0' })`,
-];
+const LAUNCHER = path.join(import.meta.dirname, 'launch.mjs');
 
 /** Prints the name of each signal that it receives. */
 const SIGNAL_PRINTER = `
@@ -22,27 +15,6 @@ const SIGNAL_PRINTER = `
   }
   setTimeout(() => console.log('still running'), 20_000);
   console.log('ready');`;
-
-interface Project {
-  readonly launcher: string;
-  readonly pinnedNode: string;
-}
-
-/** Creates a project with the launcher. The directory of its pinned Node is empty. */
-function createProject(pinnedPackages = [PINNED_PACKAGE]): Project {
-  const root = realpathSync(newDirectory());
-  const launcher = path.join(root, 'scripts/launch.mjs');
-  const pinnedNode = path.join(root, 'node_modules', PINNED_PACKAGE, 'bin', path.basename(process.execPath));
-  const optionalDependencies = Object.fromEntries(pinnedPackages.map((name) => [name, '24.0.0']));
-
-  mkdirSync(path.dirname(launcher));
-  mkdirSync(path.dirname(pinnedNode), { recursive: true });
-  for (const name of ['launch.mjs', 'swallowed-options.mjs']) {
-    copyFileSync(path.join(import.meta.dirname, name), path.join(root, 'scripts', name));
-  }
-  writeFileSync(path.join(root, 'package.json'), JSON.stringify({ optionalDependencies }));
-  return { launcher, pinnedNode };
-}
 
 function runNode(args: readonly string[], input = '') {
   return spawnSync(process.execPath, args, { input, encoding: 'utf8' });
@@ -55,25 +27,13 @@ it('starts every npm script', () => {
   expect(others).toEqual([]);
 });
 
-describe.each([
-  ['Node 20', AS_NODE_20],
-  ['a current Node', []],
-])('the launcher on %s', (_name, nodeOptions) => {
-  let project: Project;
-  let launch: readonly string[];
-
-  beforeAll(() => {
-    project = createProject();
-    copyFileSync(process.execPath, project.pinnedNode);
-    launch = [...nodeOptions, project.launcher];
-  });
-
-  it('runs the pinned Node without a link in node_modules/.bin, also for children that call "node"', () => {
-    const script = `
-      console.log(process.execPath);
-      child_process.execSync('node -p process.execPath', { stdio: 'inherit' });`;
-    const { stdout } = runNode([...launch, '-e', script]);
-    expect(stdout.trim().split(/\r?\n/)).toEqual([project.pinnedNode, project.pinnedNode]);
+describe('the launcher', () => {
+  it('says what to install if Node is too old', () => {
+    const asNode24 = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.1.0' })`;
+    expect(runNode(['--import', asNode24, LAUNCHER, 'main.ts'])).toMatchObject({
+      status: 3,
+      stderr: 'Node 24.1.0 is too old for this project: install Node 26 from https://nodejs.org.\n',
+    });
   });
 
   it('passes on the arguments, the input and the exit code', () => {
@@ -81,7 +41,7 @@ describe.each([
     const script = `
       console.log(JSON.stringify([fs.readFileSync(0, 'utf8'), ...process.argv.slice(1)]));
       process.exitCode = 7;`;
-    const { stdout, stderr, status } = runNode([...launch, '-e', script, '--', ...args], 'input');
+    const { stdout, stderr, status } = runNode([LAUNCHER, '-e', script, '--', ...args], 'input');
     expect(JSON.parse(stdout)).toEqual(['input', ...args]);
     expect({ stderr, status }).toEqual({ stderr: '', status: 7 });
   });
@@ -89,7 +49,7 @@ describe.each([
   needs(SIGNALS).describe('and signals', () => {
     /** Starts the launcher as the leader of a process group, as a shell does. */
     async function startSignalPrinter() {
-      const launcher = spawn(process.execPath, [...launch, '-e', SIGNAL_PRINTER], { detached: true });
+      const launcher = spawn(process.execPath, [LAUNCHER, '-e', SIGNAL_PRINTER], { detached: true });
       await once(launcher, 'spawn');
       const lines = createInterface(launcher.stdout)[Symbol.asyncIterator]();
       const readLine = async (): Promise<string | undefined> => (await lines.next()).value;
@@ -122,7 +82,7 @@ describe.each([
     });
 
     it.each(['SIGTERM', 'SIGKILL'])('ends by %s if the program does', (signal) => {
-      const result = runNode([...launch, '-e', `process.kill(process.pid, '${signal}')`]);
+      const result = runNode([LAUNCHER, '-e', `process.kill(process.pid, '${signal}')`]);
       expect(result.signal).toBe(signal);
     });
   });
@@ -131,7 +91,7 @@ describe.each([
 describe('options that npm has taken as its own settings', () => {
   function launchWith(settings: NodeJS.ProcessEnv) {
     const env = { ...process.env, npm_lifecycle_event: 'chaos', ...settings };
-    return spawnSync(process.execPath, [createProject([]).launcher, '-p', '42'], { env, encoding: 'utf8' });
+    return spawnSync(process.execPath, [LAUNCHER, '-p', '42'], { env, encoding: 'utf8' });
   }
 
   it('stop the script, with the command to type instead', () => {
@@ -171,32 +131,5 @@ describe('options that npm has taken as its own settings', () => {
     const reported: readonly string[] = stderr.match(/(?<=--)[a-z-]+/g) ?? [];
     // What remains is missing in swallowed-options.mjs.
     expect(recognised.filter((name) => !reported.includes(name))).toEqual([]);
-  });
-});
-
-describe('the launcher without a pinned Node', () => {
-  const TOO_OLD = 'Node 20.1.0 is too old for this project:';
-  const DOWNLOAD = 'install Node 24 from https://nodejs.org.\n';
-
-  it('uses a system Node that is new enough', () => {
-    const { stdout } = runNode([createProject([]).launcher, '-p', 'process.execPath']);
-    expect(stdout.trim()).toBe(process.execPath);
-  });
-
-  it('says what to install on a platform that has no pinned Node', () => {
-    const result = runNode([...AS_NODE_20, createProject([]).launcher, 'main.ts']);
-    expect(result).toMatchObject({ status: 3, stderr: `${TOO_OLD} ${DOWNLOAD}` });
-  });
-
-  it('says the same if this system cannot load the pinned Node', () => {
-    const { launcher, pinnedNode } = createProject();
-    writeFileSync(pinnedNode, '#!/no/such/loader\n', { mode: 0o755 });
-    const result = runNode([...AS_NODE_20, launcher, 'main.ts']);
-    expect(result).toMatchObject({ status: 3, stderr: `${TOO_OLD} ${DOWNLOAD}` });
-  });
-
-  it('suggests npm ci if the pinned Node is only not installed', () => {
-    const { stderr } = runNode([...AS_NODE_20, createProject().launcher, 'main.ts']);
-    expect(stderr).toBe(`${TOO_OLD} run "npm ci --include=optional", or ${DOWNLOAD}`);
   });
 });

@@ -1,5 +1,5 @@
 /** Provides a fast-check generator of single Unicode characters, from which tests and the simulator build strings. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 // Surrogates are the code points that UTF-16 reserves for pairs. A lone surrogate is not valid text.
 const FIRST_SURROGATE = 0xd800;

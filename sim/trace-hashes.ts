@@ -27,9 +27,7 @@ const USAGE_EXIT_CODE = 3;
 /** Runs the script, and returns the exit code. */
 function main(args: readonly string[]): number {
   if (args.includes('--help')) {
-    console.log(
-      'Usage: node scripts/launch.mjs sim/trace-hashes.ts [--write]\nCompares or rewrites sim/trace-hashes.json.',
-    );
+    console.log('Usage: node sim/trace-hashes.ts [--write]\nCompares or rewrites sim/trace-hashes.json.');
     return 0;
   }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { UsageError } from '../core/util/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import type { Command } from './command-options.ts';
@@ -92,7 +92,7 @@ describe('the command line', () => {
     expect(attempt).toThrow(line);
   });
 
-  it('understands anything, or says in one line why not', () => {
+  it('understands anything, or says in one line why not', async () => {
     const word = fc.oneof(
       fc.constantFrom(
         'gate',
@@ -118,7 +118,7 @@ describe('the command line', () => {
       ),
       fc.string(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 6 }), (args) => {
         try {
           const found = parse(...args);
@@ -133,7 +133,7 @@ describe('the command line', () => {
     );
   });
 
-  it('reads back every command that it could write', () => {
+  it('reads back every command that it could write', async () => {
     const asked = fc.record({
       scenario: fc.constantFrom('p2p-cut', 'node-kill'),
       backend: fc.constantFrom('containers', 'processes', 'simulated'),
@@ -142,7 +142,7 @@ describe('the command line', () => {
       seed: fc.integer({ min: 0, max: 0xffff_ffff }),
       seconds: fc.integer({ min: 1, max: 86_400 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(asked, ({ scenario, backend, nodes, rounds, seed, seconds }) => {
         const args = [
           '--cluster',

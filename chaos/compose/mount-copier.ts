@@ -10,12 +10,11 @@
  */
 import { addAbortListener } from 'node:events';
 import { existsSync, statSync } from 'node:fs';
-import type { Stats } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { create as createTarball } from 'tar';
-import type { ReadEntry } from 'tar';
+import type { CreateStats, ReadEntry } from 'tar';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BadFileError } from '../core/util/files.ts';
 import { isPodman, getRunLabels, removeContainer } from '../backends/docker/engine.ts';
@@ -191,8 +190,7 @@ export class MountCopier implements HostPathCopier {
 
     // Without the leading `./`, tar would treat a name that begins with @ as another archive.
     const entryName = `./${path.basename(source)}`;
-    // `jobs` is 1 because tar sometimes never finishes a directory with hard links if it reads several files at once.
-    const tarOptions = { cwd: path.dirname(source), filter: isCopyable, strict: true, jobs: 1 };
+    const tarOptions = { cwd: path.dirname(source), filter: isCopyable, strict: true };
     const tarball = createTarball(tarOptions, [entryName]);
 
     // A file that cannot be read must fail the upload.
@@ -291,7 +289,7 @@ async function measureLocalSizeMib(source: string): Promise<number> {
   return totalBytes / BYTES_PER_MIB;
 }
 
-/** Excludes sockets and pipes, which are useless on another machine and make tar wait forever. */
-function isCopyable(_file: string, entry: Stats | ReadEntry): boolean {
+/** Excludes sockets and pipes, which are useless on another machine. */
+function isCopyable(_file: string, entry: CreateStats | ReadEntry): boolean {
   return 'isFile' in entry && (entry.isFile() || entry.isDirectory() || entry.isSymbolicLink());
 }

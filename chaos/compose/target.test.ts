@@ -1,7 +1,7 @@
 import { globSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { newDirectory } from '../test/support/directory.ts';
 import { BadFileError, parseText } from '../core/util/files.ts';
 import { readTarget } from './compose-target.ts';
@@ -76,9 +76,9 @@ describe('the file of a target', () => {
     expect(problemsOf(SHOP.replace('80', '0').replace('shop', 'Shop!'))).toHaveLength(2);
   });
 
-  it('is taken or refused with a line, whatever was typed into it', () => {
+  it('is taken or refused with a line, whatever was typed into it', async () => {
     const edit = fc.tuple(fc.nat(SHOP.length), fc.nat(8), fc.string({ maxLength: 6 }));
-    fc.assert(
+    await fc.assert(
       fc.property(edit, ([at, removed, added]) => {
         for (const problem of problemsOf(SHOP.slice(0, at) + added + SHOP.slice(at + removed)).slice(0, 1))
           expect(problem).toMatch(/^t\.yml:\d+: /);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { DropRules } from './fault-spec.ts';
 import {
   createBridgePartition,
@@ -19,8 +19,11 @@ const clusterOf = (minLength: number) =>
 /** Each looks at every pair of up to nine nodes. */
 const RUNS = { numRuns: 40 };
 
-function forEveryVictim(claim: (nodes: readonly string[], victim: string) => void, minLength = 2): void {
-  fc.assert(
+async function forEveryVictim(
+  claim: (nodes: readonly string[], victim: string) => void,
+  minLength = 2,
+): Promise<void> {
+  await fc.assert(
     fc.property(clusterOf(minLength), fc.nat(), (nodes, number) =>
       claim(nodes, nodes[number % nodes.length] ?? ''),
     ),
@@ -28,8 +31,8 @@ function forEveryVictim(claim: (nodes: readonly string[], victim: string) => voi
   );
 }
 
-function forEveryCluster(minLength: number, claim: (nodes: readonly string[]) => void): void {
-  fc.assert(fc.property(clusterOf(minLength), claim), RUNS);
+async function forEveryCluster(minLength: number, claim: (nodes: readonly string[]) => void): Promise<void> {
+  await fc.assert(fc.property(clusterOf(minLength), claim), RUNS);
 }
 
 function pairsOf(nodes: readonly string[]): readonly (readonly [string, string])[] {
@@ -47,8 +50,8 @@ function expectSymmetric(nodes: readonly string[], grudges: DropRules): void {
 }
 
 describe('every partition', () => {
-  it('names every node, and gives nobody a grudge against itself', () => {
-    forEveryVictim((nodes, victim) => {
+  it('names every node, and gives nobody a grudge against itself', async () => {
+    await forEveryVictim((nodes, victim) => {
       const all = [
         isolateNode(nodes, victim),
         cutIncomingTraffic(nodes, victim),
@@ -62,8 +65,8 @@ describe('every partition', () => {
     }, 4);
   });
 
-  it('survives being written down and read again', () => {
-    forEveryVictim((nodes, victim) => {
+  it('survives being written down and read again', async () => {
+    await forEveryVictim((nodes, victim) => {
       const grudges = isolateNode(nodes, victim);
       expect(JSON.parse(JSON.stringify(grudges))).toEqual(grudges);
     });
@@ -71,8 +74,8 @@ describe('every partition', () => {
 });
 
 describe('oneWay', () => {
-  it('makes the victim drop what it is sent, and nobody else', () => {
-    forEveryVictim((nodes, victim) => {
+  it('makes the victim drop what it is sent, and nobody else', async () => {
+    await forEveryVictim((nodes, victim) => {
       const grudges = cutIncomingTraffic(nodes, victim);
       for (const [a, b] of pairsOf(nodes)) {
         expect(dropsPacketsFrom(grudges, a, b)).toBe(a === victim);
@@ -83,16 +86,16 @@ describe('oneWay', () => {
 });
 
 describe('isolate', () => {
-  it('cuts exactly the pairs of the victim, at both ends', () => {
-    forEveryVictim((nodes, victim) => {
+  it('cuts exactly the pairs of the victim, at both ends', async () => {
+    await forEveryVictim((nodes, victim) => {
       const grudges = isolateNode(nodes, victim);
       for (const [a, b] of pairsOf(nodes)) expect(isCut(grudges, a, b)).toBe(a === victim || b === victim);
       expectSymmetric(nodes, grudges);
     });
   });
 
-  it('is mutual, and deafness is not', () => {
-    forEveryVictim((nodes, victim) => {
+  it('is mutual, and deafness is not', async () => {
+    await forEveryVictim((nodes, victim) => {
       expect(isMutual(isolateNode(nodes, victim))).toBe(true);
       expect(isMutual(cutIncomingTraffic(nodes, victim))).toBe(false);
     });
@@ -104,8 +107,8 @@ describe('isolate', () => {
 });
 
 describe('split', () => {
-  it('lets a group hear itself and nobody else, and who is in none hear nobody', () => {
-    fc.assert(
+  it('lets a group hear itself and nobody else, and who is in none hear nobody', async () => {
+    await fc.assert(
       fc.property(clusterOf(2), fc.array(fc.nat(3), { minLength: 9, maxLength: 9 }), (nodes, numbers) => {
         const groupOf = (node: string): number => numbers[nodes.indexOf(node)] ?? 0;
         // Those with number 0 are in no group.
@@ -120,8 +123,8 @@ describe('split', () => {
 });
 
 describe('halves and a minority of a third', () => {
-  it('leave two circles that together are everybody', () => {
-    forEveryCluster(2, (nodes) => {
+  it('leave two circles that together are everybody', async () => {
+    await forEveryCluster(2, (nodes) => {
       for (const grudges of [splitIntoHalves(nodes), splitOffMinorityThird(nodes)]) {
         const circles = new Set(nodes.map((node) => circleOf(nodes, grudges, node).join(' ')));
         expect(circles.size).toBe(2);
@@ -130,8 +133,8 @@ describe('halves and a minority of a third', () => {
     });
   });
 
-  it('are as large as they say', () => {
-    forEveryCluster(3, (nodes) => {
+  it('are as large as they say', async () => {
+    await forEveryCluster(3, (nodes) => {
       const [first = ''] = nodes;
       expect(circleOf(nodes, splitIntoHalves(nodes), first)).toHaveLength(Math.floor(nodes.length / 2));
       expect(circleOf(nodes, splitOffMinorityThird(nodes), first)).toHaveLength(Math.floor(nodes.length / 3));
@@ -140,8 +143,8 @@ describe('halves and a minority of a third', () => {
 });
 
 describe('a ring of majorities', () => {
-  it('lets everybody hear a majority, and no two the same one', () => {
-    forEveryCluster(4, (nodes) => {
+  it('lets everybody hear a majority, and no two the same one', async () => {
+    await forEveryCluster(4, (nodes) => {
       const grudges = createMajoritiesRing(nodes);
       const circles = nodes.map((node) => circleOf(nodes, grudges, node));
       for (const circle of circles) {
@@ -159,8 +162,8 @@ describe('a ring of majorities', () => {
 });
 
 describe('a bridge', () => {
-  it('is heard by all, and is the only one that both halves hear', () => {
-    forEveryVictim((nodes, between) => {
+  it('is heard by all, and is the only one that both halves hear', async () => {
+    await forEveryVictim((nodes, between) => {
       const grudges = createBridgePartition(nodes, between);
       for (const node of nodes.filter((name) => name !== between)) {
         expect(isCut(grudges, node, between)).toBe(false);

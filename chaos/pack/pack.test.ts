@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Header } from 'tar';
 import { loadOrCreateSigningKey } from './key.ts';
 import type { SigningKey } from './key.ts';
@@ -89,7 +89,7 @@ describe('an evidence pack', () => {
     expect(accepted).toEqual([]);
   });
 
-  it('is refused with one clear line when it is cut, added to, or noise', () => {
+  it('is refused with one clear line when it is cut, added to, or noise', async () => {
     const change = fc.oneof(
       fc.nat({ max: bytes.length - 1 }).map((length) => bytes.subarray(0, length)),
       fc.uint8Array({ minLength: 1, maxLength: 50 }).map((more) => Buffer.concat([bytes, more])),
@@ -98,7 +98,7 @@ describe('an evidence pack', () => {
         .tuple(fc.nat({ max: bytes.length }), fc.uint8Array({ minLength: 1, maxLength: 9 }))
         .map(([at, more]) => Buffer.concat([bytes.subarray(0, at), more, bytes.subarray(at)])),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(change, (changed) => {
         expect(refusal(changed)).toMatch(/^[^\n]+$/);
       }),

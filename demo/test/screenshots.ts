@@ -1,5 +1,5 @@
 /**
- * `node scripts/launch.mjs demo/test/screenshots.ts` takes the pictures of the control room in docs/img from
+ * `node demo/test/screenshots.ts` takes the pictures of the control room in docs/img from
  * real nodes. It shows each moment twice: in English with the dark theme, and in Portuguese with the light one.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';

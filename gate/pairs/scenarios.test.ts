@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { getStepEndMs, groupStepsByRound } from '../../chaos/core/nemesis/schedule.ts';
 import type { ScheduledFault, ScheduledStep } from '../../chaos/core/nemesis/schedule.ts';
@@ -23,9 +23,9 @@ const KINDS = [
 const LOSSES = ['corrupt', 'wipe', 'restore-backup'];
 
 describe('all pairs', () => {
-  it('has each ordered pair of two different faults once', () => {
+  it('has each ordered pair of two different faults once', async () => {
     const expected = KINDS.flatMap((a) => KINDS.filter((b) => b !== a).map((b) => `${a} ${b}`));
-    fc.assert(
+    await fc.assert(
       fc.property(SEEDS, (seed) => {
         const found = planAllRounds(seed).map((round) => listFaults(round).join(' '));
         expect(found.toSorted()).toEqual(expected.toSorted());
@@ -34,8 +34,8 @@ describe('all pairs', () => {
     );
   });
 
-  it('lets the victim of each fault meet a stale neighbour, and nobody else', () => {
-    fc.assert(
+  it('lets the victim of each fault meet a stale neighbour, and nobody else', async () => {
+    await fc.assert(
       fc.property(SEEDS, fc.constantFrom(...ALL_PAIR_SCENARIOS), (seed, scenario) => {
         const [round = []] = planRounds(scenario, seed).filter((steps) => findFault(steps, 'kill'));
         const outage = findFault(round, 'kill');
@@ -53,8 +53,8 @@ describe('all pairs', () => {
     );
   });
 
-  it('lets the victim of each fault leave a minority, whose other node is already cut off from it', () => {
-    fc.assert(
+  it('lets the victim of each fault leave a minority, whose other node is already cut off from it', async () => {
+    await fc.assert(
       fc.property(SEEDS, fc.constantFrom(...ALL_PAIR_SCENARIOS), (seed, scenario) => {
         const [round = []] = planRounds(scenario, seed);
         const [minority, meeting] = round
@@ -76,9 +76,9 @@ describe('all pairs', () => {
     );
   });
 
-  it('never takes the records of two witnesses of one site', () => {
+  it('never takes the records of two witnesses of one site', async () => {
     const sites = Object.values(createLedgerLayout(LAYOUT.nodes).witnesses);
-    fc.assert(
+    await fc.assert(
       fc.property(SEEDS, (seed) => {
         for (const round of planAllRounds(seed)) {
           const losses = listFaultSteps(round).filter(({ spec }) => LOSSES.includes(spec.kind));
@@ -93,8 +93,8 @@ describe('all pairs', () => {
 });
 
 describe('the sample of pairs', () => {
-  it('has every fault once', () => {
-    fc.assert(
+  it('has every fault once', async () => {
+    await fc.assert(
       fc.property(SEEDS, (seed) => {
         expect(planRounds(pairsSampleScenario, seed).flatMap(listFaults).toSorted()).toEqual(
           KINDS.toSorted(),

@@ -22,7 +22,7 @@ services:
     build:
       context: ledger/gateway/app
       args:
-        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     command: node ${GATEWAY_VERSION:-original}.ts
     environment:
       LEDGER_URL: http://ledger:8100
@@ -54,7 +54,7 @@ services:
       context: .
       dockerfile: compose/ledger.Dockerfile
       args:
-        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     entrypoint: [sh, -ec]
     command:
       - >-

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { extract } from 'tar';
+import { extractSync } from 'tar';
 import { fixture, frozen } from '../../test/formats/fixtures.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { readBackup } from '../test/support/backup.ts';
@@ -116,7 +116,7 @@ it('keeps a value deleted whose tombstone is lost, or else names it', async () =
 
 it('reads the store of 1.0, and keeps its collected tombstone', async () => {
   const cwd = newDirectory();
-  extract({ file: fixture('state.tar.gz'), cwd, sync: true });
+  extractSync({ file: fixture('state.tar.gz'), cwd });
   const { state } = (await salvaged(readFileSync(join(cwd, 'store', 'data.mdb')).fill(0, 0, 2 * PAGE)))
     .salvage;
   const tombstones = state.getLiveRecords('collected');

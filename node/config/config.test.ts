@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { inspectConfig, loadConfig } from './config.ts';
@@ -529,7 +529,7 @@ describe('files', () => {
   });
 });
 
-it('never throws anything but ConfigError', () => {
+it('never throws anything but ConfigError', async () => {
   const name = fc.oneof(
     fc.constantFrom(
       'AETHEL_HTTP_PORT',
@@ -552,7 +552,7 @@ it('never throws anything but ConfigError', () => {
     fc.constantFrom('http://[', '/ip4//tcp/', '%', 'http://a:99999'),
     fc.webUrl(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(name, value)), fc.string({ unit: CODE_POINT }), (pairs, file) => {
       try {
         loadConfig(Object.fromEntries(pairs), { ...reading({}), read: () => Buffer.from(file) });

@@ -1,5 +1,5 @@
 import dotenv from 'dotenv';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { parseEnvFile, type EnvFile } from './env-file.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
@@ -175,7 +175,7 @@ describe('a file that is not UTF-8', () => {
 });
 
 /** dotenv reads some values across lines. Each such file must have a problem here. */
-it('agrees with dotenv about every file without a problem', () => {
+it('agrees with dotenv about every file without a problem', async () => {
   const name = fc.constantFrom(TOKEN, DIR, 'OTHER', 'http_proxy', 'export AETHEL_STATE_DIR', 'aethel_x');
   const value = fc.array(
     fc.constantFrom('a', '=', "'", '"', '`', '#', ' ', '$', '\\', '\\n', '\t', '\r', 'é', '\u2028'),
@@ -195,7 +195,7 @@ it('agrees with dotenv about every file without a problem', () => {
     { weight: 1, arbitrary: fc.constantFrom(['', '', ''], ['# x', '', ''], ['"', '', '']) },
   );
   let agreed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(
         line.map((parts) => parts.join('')),
@@ -218,8 +218,8 @@ it('agrees with dotenv about every file without a problem', () => {
   expect(agreed).toBeGreaterThan(500);
 });
 
-it('never throws and never repeats a value', () => {
-  fc.assert(
+it('never throws and never repeats a value', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ unit: CODE_POINT }), (bytes, around) => {
       parseEnvFile(bytes, { knownNames, isSecret });
       const file = read(`${around}\nAETHEL_API_TOKEN${around}hunter2hunter2${around}\n${around}`);

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CLUSTER_KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { isGuessable } from './secret-strength.ts';
 
@@ -23,8 +23,8 @@ it.each([
   expect(isGuessable(Buffer.from(secret))).toBe(true);
 });
 
-it('refuses whatever repeats a part of up to six characters', () => {
-  fc.assert(
+it('refuses whatever repeats a part of up to six characters', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 1, maxLength: 6 }),
       fc.integer({ min: 16, max: 64 }),

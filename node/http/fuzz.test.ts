@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
@@ -104,7 +104,7 @@ const method = fc.constantFrom('GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 
 
 it('never fails internally, answers every refusal with a problem, and changes nothing when it refuses', async () => {
   await fc.assert(
-    fc.asyncProperty(method, path, headers, body, async (verb, target, extra, content) => {
+    fc.property(method, path, headers, body, async (verb, target, extra, content) => {
       const before = lattice.root();
       const forced = lattice.getStatus().forcedMode;
       const answer = await call(port, verb, target, { headers: extra, body: content });
@@ -123,30 +123,28 @@ it('never fails internally, answers every refusal with a problem, and changes no
 it('returns every accepted value exactly', async () => {
   const value = fc.jsonValue({ maxDepth: 4 });
   await fc.assert(
-    fc.asyncProperty(
-      fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 40 }),
-      value,
-      async (key, wanted) => {
-        fc.pre(key.isWellFormed() && key !== '.' && key !== '..');
-        const target = `/api/lattice/state/${encodeURIComponent(key)}`;
-        const text = JSON.stringify(wanted);
-        expect((await call(port, 'PUT', target, { body: `{"value":${text}}` })).status).toBeLessThan(300);
-        const read = await call(port, 'GET', target);
-        const answer = JSON.parse(read.text) as { key: string };
-        expect(answer.key).toBe(key);
-        expect(read.text).toContain(`"value":${text},`);
-      },
-    ),
+    fc.property(fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 40 }), value, async (key, wanted) => {
+      fc.pre(key.isWellFormed() && key !== '.' && key !== '..');
+      const target = `/api/lattice/state/${encodeURIComponent(key)}`;
+      const text = JSON.stringify(wanted);
+      expect((await call(port, 'PUT', target, { body: `{"value":${text}}` })).status).toBeLessThan(300);
+      const read = await call(port, 'GET', target);
+      const answer = JSON.parse(read.text) as { key: string };
+      expect(answer.key).toBe(key);
+      expect(read.text).toContain(`"value":${text},`);
+    }),
     { numRuns: volume(50, 200) },
   );
 });
 
-it('accepts every double and every safe integer as exact, and no integer that a double rounds', () => {
-  fc.assert(
+it('accepts every double and every safe integer as exact, and no integer that a double rounds', async () => {
+  await fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (n) => isExactNumber(JSON.stringify(n))),
   );
-  fc.assert(fc.property(fc.maxSafeInteger(), (n) => isExactNumber(`${n}.000`) && isExactNumber(`${n}e0`)));
-  fc.assert(
+  await fc.assert(
+    fc.property(fc.maxSafeInteger(), (n) => isExactNumber(`${n}.000`) && isExactNumber(`${n}e0`)),
+  );
+  await fc.assert(
     fc.property(fc.bigInt(), (n) => isExactNumber(`${n}`) === (BigInt(Number(n)) === n && sameDigits(n))),
   );
 });

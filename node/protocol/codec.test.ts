@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 
 describe('codec', () => {
-  it('reads back what it wrote', () => {
-    fc.assert(
+  it('reads back what it wrote', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 0xff }),
         fc.integer({ min: 0, max: 0xffff }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testCommits, testIdentity, testRecord } from '../../test/support/records.ts';
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 import {
@@ -35,8 +35,8 @@ const lists = fc
   );
 
 describe('records in a message', () => {
-  it('are read back byte by byte, with what their authors signed', () => {
-    fc.assert(
+  it('are read back byte by byte, with what their authors signed', async () => {
+    await fc.assert(
       fc.property(lists, (records) => {
         const read = readAll(written(records));
         expect(read.map(({ bytes }) => bytes)).toEqual(records.map(({ bytes }) => bytes));
@@ -53,12 +53,12 @@ describe('records in a message', () => {
     );
   });
 
-  it('have one encoding, whatever the bytes', () => {
+  it('have one encoding, whatever the bytes', async () => {
     const bytes = written([...(commits[3] ?? []), ...(commits[6] ?? []).slice(1, 3), ...old]);
     const mangled = fc
       .tuple(fc.nat(bytes.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }))
       .map(([at, drop, insert]) => Buffer.concat([bytes.subarray(0, at), insert, bytes.subarray(at + drop)]));
-    fc.assert(
+    await fc.assert(
       fc.property(mangled, (input) => {
         let read: readonly SignedRecord[];
         try {
@@ -73,8 +73,8 @@ describe('records in a message', () => {
     );
   });
 
-  it('take no more room than was counted, and hardly less', () => {
-    fc.assert(
+  it('take no more room than was counted, and hardly less', async () => {
+    await fc.assert(
       fc.property(lists, (records) => {
         const list = new RecordListSizeEstimator();
         const counted = records.reduce((sum, record) => sum + list.add(record), 0);

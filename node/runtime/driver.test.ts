@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { MemoryStorage, newMemoryDisk } from '../test/support/memory-storage.ts';
 import type { Clock, BatchWriter, RecordBatch, Lung, LungEffect, Storage } from '../ports.ts';
@@ -131,7 +131,7 @@ describe('the driver', () => {
   it('makes every write durable once, in the order of the calls, before it is answered', async () => {
     const bursts = fc.array(fc.nat(40), { minLength: 1, maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(bursts, async (counts) => {
+      fc.property(bursts, async (counts) => {
         const disk = new LoggingStore();
         const clock = new HandClock();
         const { driver } = make({ batchWriter: disk, clock });

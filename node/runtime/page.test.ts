@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ReadEntry } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { compareUtf8Bytes, mergeSortedKeys, collectEntryPage } from './page.ts';
@@ -26,9 +26,9 @@ describe('a page', () => {
     expect([page.entries, page.next]).toEqual([[large], 'a']);
   });
 
-  it('visits every key that has a value exactly once, whatever the limits', () => {
+  it('visits every key that has a value exactly once, whatever the limits', async () => {
     const some = fc.uniqueArray(fc.tuple(key, fc.option(fc.nat(50))), { selector: ([one]) => one });
-    fc.assert(
+    await fc.assert(
       fc.property(
         some,
         fc.integer({ min: 1, max: 5 }),
@@ -54,9 +54,9 @@ describe('a page', () => {
   });
 });
 
-it('merges two sorted sequences', () => {
+it('merges two sorted sequences', async () => {
   const keys = fc.uniqueArray(key).map((some) => some.toSorted(compareUtf8Bytes));
-  fc.assert(
+  await fc.assert(
     fc.property(keys, keys, (some, others) => {
       const wanted = [...new Set([...some, ...others])].toSorted(compareUtf8Bytes);
       expect([...mergeSortedKeys(some, others)]).toEqual(wanted);
@@ -72,10 +72,10 @@ function sibling(value: string | null): ReadEntry['siblings'][number] {
   return { value, version: 's', author: 'a' as NodeId, timestamp: 1 };
 }
 
-it('orders keys by their UTF-8 bytes', () => {
+it('orders keys by their UTF-8 bytes', async () => {
   const unit = fc.constantFrom('\0', 'a', 'é', '\ud7ff', '\ue000', '\uffff', '😀', '😁', '\u{10ffff}');
   const text = fc.string({ unit, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       text,
       text,

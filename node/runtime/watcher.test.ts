@@ -1,5 +1,5 @@
 /** Watchers of a real core and driver, whose store is slow and sometimes refuses a flush. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import type { Clock, BatchWriter, KeyWatchEvent } from '../ports.ts';
@@ -42,27 +42,22 @@ describe('a watcher', () => {
     const bytesMax = fc.constantFrom(600, 2_000, PIECE);
     const prefix = fc.constantFrom('', 'a', 'a/', 'b');
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { maxLength: 60 }),
-        bytesMax,
-        prefix,
-        async (steps, logBytes, under) => {
-          const world = new World({ maxBytes: logBytes, retentionMs: 1_000 });
-          const reader = new Reader(world, under);
-          for (const one of steps) {
-            if (one.type === 'write') world.write(one.key, one.isDelete);
-            else if (one.type === 'merge') world.merge(one.key, one.author);
-            else if (one.type === 'refuse') world.refusals += 1;
-            else if (one.type === 'read') reader.read(one.bytes, one.lost);
-            else for (let turns = one.turns; turns > 0; turns -= 1) await turn();
-          }
-          await world.settle();
-          reader.readAll();
-          expect(reader.values).toEqual(world.values(under));
-          reader.watcher?.close();
-          world.isOver = true;
-        },
-      ),
+      fc.property(fc.array(step, { maxLength: 60 }), bytesMax, prefix, async (steps, logBytes, under) => {
+        const world = new World({ maxBytes: logBytes, retentionMs: 1_000 });
+        const reader = new Reader(world, under);
+        for (const one of steps) {
+          if (one.type === 'write') world.write(one.key, one.isDelete);
+          else if (one.type === 'merge') world.merge(one.key, one.author);
+          else if (one.type === 'refuse') world.refusals += 1;
+          else if (one.type === 'read') reader.read(one.bytes, one.lost);
+          else for (let turns = one.turns; turns > 0; turns -= 1) await turn();
+        }
+        await world.settle();
+        reader.readAll();
+        expect(reader.values).toEqual(world.values(under));
+        reader.watcher?.close();
+        world.isOver = true;
+      }),
       { numRuns: volume(150, 1_500) },
     );
   });

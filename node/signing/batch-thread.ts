@@ -78,7 +78,7 @@ export class BatchThread {
     this.#worker = worker;
 
     worker.on('message', (buffers: readonly ArrayBuffer[] | null) => this.#handleWorkerMessage(buffers));
-    worker.once('error', (error) => this.#handleWorkerDeath(error.message));
+    worker.once('error', (error: Error) => this.#handleWorkerDeath(error.message));
     worker.once('exit', (code) => this.#handleWorkerDeath(`the thread exited with code ${code}`));
     // An idle worker must not keep the process alive.
     worker.unref();

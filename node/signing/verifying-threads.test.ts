@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   computeBodyLength,
   decodeRecord,
@@ -99,7 +99,7 @@ it('returns the verdicts of verifyRecord, whichever bits are flipped', async () 
   if (record === undefined) throw new Error('no record');
   const bits = fc.array(fc.nat({ max: record.bytes.length * 8 - 1 }), { minLength: 1, maxLength: 40 });
   await fc.assert(
-    fc.asyncProperty(bits, async (turned) => {
+    fc.property(bits, async (turned) => {
       const records = [record, ...turned.flatMap((bit) => flipped(record, bit) ?? [])];
       expect(await made.verify(records)).toEqual(records.map((each) => verifyRecord(each)));
     }),

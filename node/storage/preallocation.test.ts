@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { open, type RootDatabase } from 'lmdb';
 import { FilePreallocator, estimateMaxTransactionBytes } from './preallocation.ts';
 import { computeLogUpdates } from './stored-log.ts';
@@ -18,7 +18,7 @@ describe('preallocated space', () => {
 
   it('never changes existing bytes, whatever the caller says is in use', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.nat(3_000_000), { minLength: 1, maxLength: 5 }),
         fc.integer({ min: 1, max: 9_000 }),
         async (uses, length) => {
@@ -81,7 +81,7 @@ describe('preallocated space', () => {
     });
     let taken = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 12 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 12 }), async (steps) => {
         const store = open<Buffer, number>({
           path: join(dir, `${(taken += 1)}`),
           encoding: 'binary',

@@ -115,7 +115,7 @@ class BreakingLine {
       socket.destroy();
       target.destroy();
     };
-    target.on('data', (chunk) => {
+    target.on('data', (chunk: Buffer) => {
       const part = chunk.subarray(0, room);
       room -= part.length;
       if (room > 0) socket.write(part);

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Implements `npx aethel-chaos` (the chaos-testing tool) in a checkout of this repository. npx may start this file on
- * any version of Node.js. launch.mjs then runs the real program on the version that the project pins.
+ * Implements `npx aethel-chaos` (the chaos-testing tool) in a checkout of this repository. launch.mjs checks the
+ * version of Node.js, and then runs the real program.
  */
 import { fileURLToPath } from 'node:url';
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Implements `npx aethel` (the node and its commands) in a checkout of this repository. npx starts this file on
- * whichever Node.js the user has, so launch.mjs is used to run the real program on the version that the project pins.
+ * Implements `npx aethel` (the node and its commands) in a checkout of this repository. launch.mjs checks the version
+ * of Node.js, and then runs the real program.
  *
  * This folder holds the programs that npx starts in a checkout. Read this file first, and then ../launch.mjs.
  */

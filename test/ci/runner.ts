@@ -1,5 +1,5 @@
 /**
- * A runner of a CI system: a new container with Node 20, npm 10 and git, whose working directory holds the project to
+ * A runner of a CI system: a new container with Node and git, whose working directory holds the project to
  * break. Like a hosted runner, it shares this machine's Docker engine and loopback.
  */
 import { execFile } from 'node:child_process';
@@ -15,11 +15,6 @@ export const REPOSITORY = '/repository.git';
 const STEP_BUDGET_MS = 900_000;
 const OUTPUT_SHOWN = 2_000;
 const SOCKET = '/var/run/docker.sock';
-/** Replaces the image's Node and npm by the oldest that we support. That npm creates no node_modules/.bin/node. */
-const USE_OLDEST_NODE = `npm install --prefix /opt/oldest node-linux-${process.arch}@20.20.2 npm@10.8.2
-  mv /opt/oldest/node_modules/node-linux-*/bin/node /usr/local/bin
-  ln -sf /opt/oldest/node_modules/.bin/{npm,npx} /usr/local/bin
-  test "$(node --version) $(npm --version)" = 'v20.20.2 10.8.2'`;
 
 type Env = Readonly<Record<string, string>>;
 
@@ -32,7 +27,7 @@ export interface Runner {
 }
 
 export async function withRunner(use: (runner: Runner) => Promise<void>): Promise<void> {
-  const image = (await findLocalBaseImage(await connectEngine())) ?? 'node:24-bookworm-slim';
+  const image = (await findLocalBaseImage(await connectEngine())) ?? 'node:26-bookworm-slim';
   const name = `aethel-ci-steps-${randomBytes(3).toString('hex')}`;
   const project = fileURLToPath(new URL('project', import.meta.url));
   const git = (...args: readonly string[]): Promise<string> =>
@@ -73,7 +68,6 @@ export async function withRunner(use: (runner: Runner) => Promise<void>): Promis
     await docker(['cp', project, `${name}:/project`]);
     await must(`apt-get update && apt-get install -y --no-install-recommends git
       git config --global safe.directory '*'`);
-    await must(USE_OLDEST_NODE);
     await use({ commit: await git('HEAD'), unlessEnds, must });
   } finally {
     await remove();

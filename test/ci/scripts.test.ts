@@ -6,7 +6,7 @@ import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 import { readCiSteps, ROOT } from './definition.ts';
 
-const INSTALL = 'npx --yes npm@10.8.2 ci';
+const INSTALL = 'npm ci';
 const STATIC = 'npm run check -- --static';
 const DEMO = 'npm run demo -- --once';
 
@@ -21,7 +21,7 @@ case $call in
 esac`;
 
 needs(POSIX_SHELL).describe('.ci/run', () => {
-  it('installs with npm 10, and again only after the lock file has changed', () => {
+  it('installs the packages, and again only after the lock file has changed', () => {
     const checkout = createCheckout();
     expect(checkout.run(['demo'])).toMatchObject({ status: 0, calls: [INSTALL, DEMO] });
     expect(checkout.run(['demo']).calls).toEqual([DEMO]);

@@ -1,6 +1,6 @@
 /**
  * The shell steps of action.yml and gitlab.yml run on a small project, each in a new container. They install the lab
- * from the last commit, with Node 20 and npm 10, and upload nothing. Needs Docker, npm's registry and Debian's.
+ * from the last commit, and upload nothing. Needs Docker, npm's registry and Debian's.
  */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';

@@ -5,7 +5,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { extract } from 'tar';
+import { extractSync } from 'tar';
 import { verifyBackup } from '../../node/backup/backup-file.ts';
 import { restoreDirectory } from '../../node/backup/directory-restore.ts';
 import { AUDIT_FILE } from '../../node/observe/audit-log.ts';
@@ -91,7 +91,7 @@ describe('the backup of 1.0', () => {
 /** A copy. The archive has no key, and git would not keep a key's mode. */
 function stateDirectory(): string {
   const cwd = newDirectory();
-  extract({ file: fixture('state.tar.gz'), cwd, sync: true });
+  extractSync({ file: fixture('state.tar.gz'), cwd });
   writeFileSync(join(cwd, 'identity.key'), Buffer.alloc(32, 1), { mode: 0o600 });
   return cwd;
 }

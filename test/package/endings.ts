@@ -36,7 +36,7 @@ test('times out', () => store.start().then(never), 15_000);
 test(
   'lends a container',
   async () => {
-    const container = await new GenericContainer(process.env['NODE_IMAGE'] ?? 'node:24-slim')
+    const container = await new GenericContainer(process.env['NODE_IMAGE'] ?? 'node:26-slim')
       .withCopyFilesToContainer([{ source: 'server.mjs', target: '/server.mjs' }])
       .withCommand(['node', '/server.mjs'])
       .withExposedPorts(8080)

@@ -83,9 +83,9 @@ describe('the release', () => {
   });
 
   it.each([
-    ['aethel-lattice', '>=24', application],
-    ['aethel-client', '>=20.3', application],
-    ['aethel-chaos', '>=24', project],
+    ['aethel-lattice', '>=26', application],
+    ['aethel-client', '>=26', application],
+    ['aethel-chaos', '>=26', project],
   ])('has %s for Node %s, with a README and no dead link', (name, node, { directory }) => {
     const folder = path.join(directory, 'node_modules', name);
     const manifest: unknown = JSON.parse(read(folder, 'package.json'));
@@ -159,7 +159,7 @@ describe('the release', () => {
   it('has a lab that passes publint and are-the-types-wrong', async () => {
     await project.succeeds(`publint run --strict ${tarball('aethel-chaos')}`);
     await project.succeeds(`attw ${tarball('aethel-chaos')} --exclude-entrypoints plugin docker`);
-    // The parts for plug-ins are ES modules. attw applies the rules of Node 16, but Node 24 can require them.
+    // The parts for plug-ins are ES modules. attw applies the rules of Node 16, but Node 26 can require them.
     await project.succeeds(
       `attw ${tarball('aethel-chaos')} --entrypoints plugin docker --ignore-rules cjs-resolves-to-esm`,
     );
@@ -198,7 +198,7 @@ describe('the release', () => {
     const ended = await project.start('aethel-chaos', { NODE_OPTIONS: '--require ./old.cjs' }).ended;
     expect(ended).toMatchObject({
       code: 3,
-      stderr: 'aethel-chaos needs Node 24 or newer, but this is Node 20.1.0. Upgrade Node.js\n',
+      stderr: 'aethel-chaos needs Node 26 or newer, but this is Node 20.1.0. Upgrade Node.js\n',
     });
   });
 });

@@ -2,18 +2,18 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
-import { extract } from 'tar';
+import { extractSync } from 'tar';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 
 export interface NodeRelease {
   readonly node: string;
-  /** The version of npm that comes with this Node. */
   readonly npm: string;
 }
 
-export const NODE_20: NodeRelease = { node: '20.20.2', npm: '10.8.2' };
-export const NODE_22: NodeRelease = { node: '22.22.0', npm: '10.9.4' };
-export const NODE_24: NodeRelease = { node: '24.11.1', npm: '11.6.2' };
+/** The oldest Node that the README allows. */
+export const OLDEST_NODE: NodeRelease = { node: '26.0.0', npm: '11.12.1' };
+/** A current Node, whose user has also upgraded npm to its next major version. */
+export const CURRENT_NODE: NodeRelease = { node: '26.15.0', npm: '12.2.3' };
 
 /** Installs the release for Linux. @returns the directory for the PATH */
 export function installNode(release: NodeRelease): string {
@@ -54,11 +54,10 @@ function unpackPackage(spec: string, directory: string): void {
   const tarball = execFileSync('npm', args, { ...UTF8, cwd: downloads }).trim();
 
   mkdirSync(directory, { recursive: true });
-  extract({
+  extractSync({
     file: path.join(downloads, tarball),
     cwd: directory,
     strip: 1,
-    sync: true,
     preserveOwner: false,
   });
 }

@@ -1,5 +1,5 @@
 /**
- * A stand-in for a Windows machine: a clean clone and Node 20 for Windows, under Wine. It runs the real cmd syntax,
+ * A stand-in for a Windows machine: a clean clone and Node for Windows, under Wine. It runs the real cmd syntax,
  * paths, file attributes and Node binaries of Windows. It proves nothing about storage, because LMDB is patched.
  * Nor does it test the junctions with which npm links the workspaces on Windows (workspace-links.cjs).
  */
@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { open } from 'lmdb';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { newClone, ROOT } from '../support/new-machine.ts';
-import { installWindowsNode, NODE_20, readRegistrySettings } from './node-installation.ts';
+import { CURRENT_NODE, installWindowsNode, readRegistrySettings } from './node-installation.ts';
 
 /** Blanks, brackets and dots are common in Windows paths, and have a meaning to cmd or in jest's patterns. */
 const CLONE_NAME = '.work (x86)/aethel lattice';
@@ -38,8 +38,8 @@ export class WindowsMachine {
     const wineRoot = execFileSync(bootstrap, { encoding: 'utf8', stdio: 'pipe', maxBuffer: Infinity }).trim();
 
     const { home, cwd, env } = newClone(CLONE_NAME);
-    installWindowsNode(NODE_20, path.join(home, 'nodejs'));
-    // Linux installs the packages, because Wine has no network here. Without links, there is no node_modules/.bin/node.
+    installWindowsNode(CURRENT_NODE, path.join(home, 'nodejs'));
+    // Linux installs the packages, because Wine has no network here.
     await promisify(execFile)('npm', ['ci', '--os=win32', '--cpu=x64', '--no-bin-links'], {
       cwd,
       env: { ...env, ...readRegistrySettings() },

@@ -1,4 +1,4 @@
-/** The commands on Windows, as far as Wine can show them. The machine has Node 20 and npm 10. */
+/** The commands on Windows, as far as Wine can show them. */
 import { globSync } from 'node:fs';
 import { ROOT } from '../support/new-machine.ts';
 import { checkProgram, LINUX, needs, ROOT_USER } from '../../chaos/test/support/requirements.ts';

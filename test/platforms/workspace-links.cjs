@@ -5,8 +5,7 @@
  */
 const { registerHooks } = require('node:module');
 
-// The machine's Node 20 has no hooks, and runs only npm and the launcher.
-registerHooks?.({
+registerHooks({
   resolve(specifier, context, resolveNext) {
     const resolved = resolveNext(specifier, context);
     return { ...resolved, url: resolved.url.replace(/\/node_modules\/aethel-(\w+)\//, '/$1/') };

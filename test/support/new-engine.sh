@@ -9,7 +9,7 @@
 #
 # Both get their own network, processes and /run. So the engine has the usual socket and free ports, and cannot touch
 # the bridge or the iptables of the machine's engine. Builds reach package registries through slirp4netns. If the
-# machine's engine has aethel/base:24, that image stands in for the base images of Docker Hub. Nothing is left behind.
+# machine's engine has aethel/base:26, that image stands in for the base images of Docker Hub. Nothing is left behind.
 set -euo pipefail
 
 if [[ $$ != 1 ]]; then
@@ -23,7 +23,7 @@ if [[ $$ != 1 ]]; then
     find /sys/fs/cgroup -depth -type d -path "*/${directory##*/}*" -delete 2>/dev/null || true
   }
   trap clean_up EXIT
-  if docker image inspect aethel/base:24 >/dev/null 2>&1; then docker save aethel/base:24 >"$directory/base.tar"; fi
+  if docker image inspect aethel/base:26 >/dev/null 2>&1; then docker save aethel/base:26 >"$directory/base.tar"; fi
   mkfifo "$directory/unshared"
   unshare --net --mount --propagation private --pid --fork --kill-child --mount-proc bash "$0" "$directory" "$@" <&0 &
   machine=$!
@@ -76,8 +76,8 @@ source "$engines/${ENGINE_KIND:-native}.sh"
 wait_until 'docker version'
 if [[ -f $directory/base.tar ]]; then
   docker load --quiet --input "$directory/base.tar" >/dev/null
-  for name in node:24-bookworm-slim debian:bookworm-slim; do docker tag aethel/base:24 "$name"; done
-  docker rmi aethel/base:24 >/dev/null
+  for name in node:26-bookworm-slim debian:bookworm-slim; do docker tag aethel/base:26 "$name"; done
+  docker rmi aethel/base:26 >/dev/null
 fi
 if declare -F start_client >/dev/null; then start_client; fi
 # The shell stays process 1, to collect orphans. A background job would ignore Ctrl-C.

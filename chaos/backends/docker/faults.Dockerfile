@@ -6,7 +6,7 @@
 #
 #   with a registry     cd chaos/backends/docker && docker build -t aethel/faults:1 -f faults.Dockerfile .
 #   without one         scripts/bootstrap/base-image.sh (the same build, on the base image it made)
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 FROM ${BASE}
 USER root
 RUN apt-get update \

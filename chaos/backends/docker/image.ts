@@ -17,8 +17,8 @@ export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults
 export const SOURCE_HASH_LABEL = 'aethel.source';
 
 /** The base image that scripts/bootstrap/base-image.sh creates on a machine that cannot reach a registry. */
-const LOCAL_BASE_IMAGE = 'aethel/base:24';
-const PUBLIC_BASE_IMAGE = 'node:24-bookworm-slim';
+const LOCAL_BASE_IMAGE = 'aethel/base:26';
+const PUBLIC_BASE_IMAGE = 'node:26-bookworm-slim';
 
 const SOURCE_HASH_HEX_DIGITS = 16;
 

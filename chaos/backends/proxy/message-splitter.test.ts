@@ -157,8 +157,7 @@ it.each([
 
 it('packs everything that the proxy program imports', async () => {
   const directory = newDirectory();
-  const extractor = extract({ cwd: directory });
-  await once(extractor.end(getProxyProgramArchive()), 'close');
+  await extract({ input: getProxyProgramArchive(), cwd: directory });
 
   const output = execFileSync(
     process.execPath,

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { History } from './history.ts';
 import { HistoryUnreadableError, Op } from './op.ts';
 import { readHistory } from './reader.ts';
@@ -96,7 +96,7 @@ describe('a line', () => {
   }
 
   it('of any bytes is read or refused, and nothing else', async () => {
-    await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 400 }), expectReadOrRefused));
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), expectReadOrRefused));
   });
 
   it('of any JSON is read or refused, and nothing else', async () => {
@@ -106,12 +106,12 @@ describe('a line', () => {
         .record({ type: fc.constantFrom('ok', 'invoke'), process: fc.nat(), f: fc.json(), time: fc.double() })
         .map((one) => JSON.stringify(one)),
     );
-    await fc.assert(fc.asyncProperty(anything, (text) => expectReadOrRefused(Buffer.from(text))));
+    await fc.assert(fc.property(anything, (text) => expectReadOrRefused(Buffer.from(text))));
   });
 
-  it('with one field changed is the same line, or refused', () => {
+  it('with one field changed is the same line, or refused', async () => {
     const line = JSON.parse(MARK) as Record<string, unknown>;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...Object.keys(line)), fc.jsonValue(), (field, value) => {
         const parsed = Op.safeParse({ ...line, [field]: value });
         if (parsed.success) expect(parsed.data).toMatchObject({ [field]: value });

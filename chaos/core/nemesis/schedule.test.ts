@@ -1,5 +1,5 @@
 import { isolateNode } from '../partitions.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { scheduleOf } from '../../test/support/small-schedule.ts';
 import { swapInActualLeader, Schedule } from './schedule.ts';
 
@@ -16,7 +16,7 @@ it('cuts the real leader off, also from services that are no nodes', () => {
 });
 
 describe('a schedule in a file', () => {
-  it('is read as it was written, or refused', () => {
+  it('is read as it was written, or refused', async () => {
     const schedule = scheduleOf([
       { id: 0, at: 0, holdMs: 100, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } },
       { id: 1, at: 5, holdMs: 1, do: 'action', action: 'force', nodes: ['node2'], fields: { mode: 'HTTP' } },
@@ -28,7 +28,7 @@ describe('a schedule in a file', () => {
       { ...schedule, nodes: [] },
     ])
       expect(Schedule.safeParse(spoiled).success).toBe(false);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         Schedule.safeParse(value);
       }),

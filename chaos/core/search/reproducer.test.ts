@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FailureReproducer } from './reproducer.ts';
 import type { AttemptOutcome, ShrinkOptions } from './reproducer.ts';
 
@@ -31,7 +31,7 @@ describe('a failure', () => {
 
   it('still fails after the shrinking, which keeps to its number of runs', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uniqueArray(fc.nat(15), { maxLength: 4 }),
         fc.integer({ min: 1, max: 60 }),
         async (needed, maxRuns) => {

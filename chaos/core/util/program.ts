@@ -1,6 +1,6 @@
 /** Defines the command with which users start the lab, and checks that their version of Node.js can run it. */
 
-const MIN_NODE_MAJOR_VERSION = 24;
+const MIN_NODE_MAJOR_VERSION = 26;
 
 /**
  * The command that the lab's messages suggest to users. A project that wraps the lab in its own script sets the
@@ -13,7 +13,7 @@ export function findNodeVersionProblem(): string | null {
   const version = process.versions.node;
   const majorVersion = Number.parseInt(version, 10);
   if (majorVersion >= MIN_NODE_MAJOR_VERSION) return null;
-  return `aethel-chaos needs Node 24 or newer, but this is Node ${version}. Upgrade Node.js`;
+  return `aethel-chaos needs Node ${MIN_NODE_MAJOR_VERSION} or newer, but this is Node ${version}. Upgrade Node.js`;
 }
 
 /** Formats a command of the lab for the user to copy. The double quotes work in POSIX shells and on Windows. */

@@ -1,5 +1,5 @@
 # The two images of the exam: a server from Debian, and an application with one library from npm.
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS server
 USER root

@@ -1,5 +1,5 @@
 # An application that uses one library in the ordinary way, and its server. ./main.ts sets the variables.
-x-base: &base { BASE: '${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}' }
+x-base: &base { BASE: '${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}' }
 services:
   app:
     build: { context: ., target: app, network: host, args: { <<: *base, PACKAGE: '${PACKAGE:-ioredis}' } }

@@ -1,5 +1,5 @@
 # The shop's two images. `servers` has nginx, PostgreSQL and Redis from Debian, so that it needs no registry.
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS servers
 USER root

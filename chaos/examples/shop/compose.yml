@@ -2,7 +2,7 @@
 x-build: &build
   context: .
   network: host
-  args: { BASE: '${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}' }
+  args: { BASE: '${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}' }
 x-app: &app
   init: true
   image: shop-app

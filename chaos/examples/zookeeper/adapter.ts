@@ -112,7 +112,7 @@ class Session {
 
   constructor(endpoint: { readonly host: string; readonly port: number }) {
     this.#socket = connect({ ...endpoint, noDelay: true }).unref();
-    this.#socket.on('data', (bytes) => this.#handleData(bytes));
+    this.#socket.on('data', (bytes: Buffer) => this.#handleData(bytes));
     // Every error is followed by the event `close`, which rejects the pending requests.
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => {

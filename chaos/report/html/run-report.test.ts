@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sampleProofs, sampleResults, sampleTimeline } from '../../test/support/sample-results.ts';
 import { renderRunReport } from './run-report.ts';
 import { createOutcomeLane } from '../../core/lane.ts';
@@ -98,13 +98,13 @@ describe('report.html', () => {
     expect(text).not.toContain('\u202e');
   });
 
-  it('has the same tags and attributes whatever text is in it', () => {
+  it('has the same tags and attributes whatever text is in it', async () => {
     const expected = tagsOf(hostileReport('harmless'));
     const breaking = fc.string({
       unit: fc.constantFrom('<', '>', '"', "'", '&', '/', '`', '=', 'a', ' ', '\n', '{}'),
       minLength: 1,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(breaking, (text) => {
         expect(tagsOf(hostileReport(`x${text}`))).toEqual(expected);
       }),

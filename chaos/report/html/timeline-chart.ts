@@ -383,8 +383,8 @@ function renderBands(
       >`;
     }
 
-    return html`<g class="band"
-      ><title>${formatBandTooltip(band)}</title>
+    return html`<g class="band">
+      <title>${formatBandTooltip(band)}</title>
       ${rectangles} ${label}
     </g>`;
   });

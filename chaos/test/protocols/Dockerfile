@@ -1,5 +1,5 @@
 # The servers against which ./drivers.system.ts runs real drivers. They accept any client on the published ports.
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 FROM ${BASE}
 USER root
 RUN mkdir -p /usr/share/man/man1 && echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/fast && apt-get update \

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import net from 'node:net';
 import { setImmediate as waitForNextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MessageSplitter } from '../../backends/proxy/message-splitter.ts';
 import { loadProtocols } from '../../backends/proxy/protocols/index.ts';
 import { TcpProxy } from '../../backends/proxy/proxy.ts';
@@ -185,7 +185,7 @@ export async function expectToSurviveFuzzing(transcript: Transcript): Promise<vo
       expect(joinByDirection(output)).toEqual(joinByDirection(damaged));
     },
   );
-  fc.assert(property, { numRuns: volume(300, 10_000) });
+  await fc.assert(property, { numRuns: volume(300, 10_000) });
 }
 
 function joinByDirection(transcript: Transcript): readonly string[] {

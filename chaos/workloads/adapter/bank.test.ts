@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createSeededRandom } from '../../core/util/random.ts';
 import type { AdapterOperation } from './operations.ts';
 import { checkConservation, searchBankLinearization, checkLinearizableBank } from './bank.ts';
@@ -43,7 +43,7 @@ it('passes nothing if no money has moved', () => {
   ]).toEqual(['unknown', 'unknown']);
 });
 
-it('agrees with trying every order', () => {
+it('agrees with trying every order', async () => {
   const at = fc.nat(10);
   const took = fc.nat(6);
   const count = fc.nat(2);
@@ -53,7 +53,7 @@ it('agrees with trying every order', () => {
     .map(([key, from, ms, end]) => transfer(key, from, from + ms, end));
   const reads = fc.tuple(count, count, at, took).map(([a, b, from, ms]) => read(a, b, from, from + ms));
   const seen = new Set<boolean>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(transfers, { maxLength: 5 }), fc.array(reads, { maxLength: 2 }), (moved, shown) => {
       const isPossible = hasOrder([...moved, ...shown], { a: 0, b: 0 });
       if (shown.length === 2) seen.add(isPossible);

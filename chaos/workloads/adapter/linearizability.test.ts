@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createSeededRandom } from '../../core/util/random.ts';
 import { searchRegisterLinearization } from './linearizability.ts';
 import type { RegisterOperation } from './linearizability.ts';
@@ -58,7 +58,7 @@ describe('histories with known verdicts', () => {
   });
 });
 
-it('agrees with trying every order', () => {
+it('agrees with trying every order', async () => {
   const value = fc.constantFrom('a', 'a', 'b', 'b', 'c', 'd');
   const operation = fc
     .record({
@@ -76,7 +76,7 @@ it('agrees with trying every order', () => {
       endedAt: rest.invokedAt + took,
     }));
   const verdicts = new Set<boolean>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 7 }), (history) => {
       const isPossible = hasOrder(history, null);
       verdicts.add(isPossible);

@@ -1,6 +1,6 @@
 # The node's image with the sources of the lab's guests, such as liars. Their packages are installed here, because those
 # of the checkout may be built for another system.
-ARG BASE_IMAGE=node:24-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 ARG NODE_IMAGE=scratch
 
 FROM ${BASE_IMAGE} AS packages

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LATTICE_SCHEMA } from '../../schema.ts';
 import { listCheckers } from '../../../chaos/core/run/history-evaluator.ts';
 import { collectVerbs } from '../../../chaos/core/scenario/verbs.ts';
@@ -114,7 +114,7 @@ describe('a scenario file', () => {
     );
   });
 
-  it('is either refused or makes a valid schedule', () => {
+  it('is either refused or makes a valid schedule', async () => {
     const word = fc.constantFrom<unknown>('first', 'each', 'all', 'leader', 'p2p', 'drop', '10m', 1, 100, [
       'all',
     ]);
@@ -131,7 +131,7 @@ describe('a scenario file', () => {
       'nodes',
     );
     const verb = fc.constantFrom(...collectVerbs(LATTICE_SCHEMA).keys());
-    fc.assert(
+    await fc.assert(
       fc.property(verb, word, fc.dictionary(field, word, { maxKeys: 2 }), (name, whom, more) => {
         try {
           const steps = [{ [name]: whom, for: '1s', ...more }];

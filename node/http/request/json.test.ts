@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../../sim/code-point.ts';
 import { parseJsonExactly } from './json.ts';
 import { volume } from '../../../chaos/test/support/volume.ts';
@@ -97,8 +97,8 @@ const { tree } = fc.letrec<{ tree: Tree }>((tie) => ({
   ),
 }));
 
-it('accepts exactly what JSON.parse accepts, except duplicate names', () => {
-  fc.assert(
+it('accepts exactly what JSON.parse accepts, except duplicate names', async () => {
+  await fc.assert(
     fc.property(tree, (one) => {
       const text = spelt(one);
       if (isDoubled(one))
@@ -122,13 +122,13 @@ it("keeps names that this V8's JSON.parse confuses (nodejs/node#63785)", () => {
   }
 });
 
-it('refuses whatever JSON.parse refuses', () => {
+it('refuses whatever JSON.parse refuses', async () => {
   const broken = fc.tuple(
     tree.map(spelt),
     fc.nat(),
     fc.constantFrom('', ',', '"', '}', '0', '\\', ' ', ':', 'é'),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(broken, ([text, at, put]) => {
       const place = at % (text.length + 1);
       const changed = text.slice(0, place) + put + text.slice(place + 1);

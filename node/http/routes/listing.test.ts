@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeListingCursor, decodeListingCursor } from '../request/cursor.ts';
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
@@ -38,8 +38,8 @@ afterEach(async () => {
 describe('a cursor', () => {
   const key = fc.oneof(fc.constantFrom(...ODD), fc.string({ unit: 'grapheme', minLength: 1, maxLength: 40 }));
 
-  it('decodes to its key and needs no encoding in a URL', () => {
-    fc.assert(
+  it('decodes to its key and needs no encoding in a URL', async () => {
+    await fc.assert(
       fc.property(key, (one) => {
         const cursor = encodeListingCursor(one);
         expect(decodeListingCursor(cursor)).toBe(one);
@@ -79,7 +79,7 @@ describe('a cursor', () => {
     const { port } = await start(lattice);
     const keys = fc.uniqueArray(key, { maxLength: 12 });
     await fc.assert(
-      fc.asyncProperty(keys, fc.integer({ min: 1, max: 13 }), async (all, limit) => {
+      fc.property(keys, fc.integer({ min: 1, max: 13 }), async (all, limit) => {
         lattice.clear();
         for (const one of all) await lattice.write([{ key: one, value: '1' }], null, null);
         const seen = await listed(port, limit);
@@ -94,7 +94,7 @@ describe('a cursor', () => {
     const { port } = await start(lattice);
     const passing = fc.array(fc.tuple(fc.boolean(), key), { maxLength: 30 });
     await fc.assert(
-      fc.asyncProperty(passing, fc.integer({ min: 1, max: 5 }), async (changes, limit) => {
+      fc.property(passing, fc.integer({ min: 1, max: 5 }), async (changes, limit) => {
         lattice.clear();
         for (const one of ODD) await lattice.write([{ key: one, value: '1' }], null, null);
         const left = [...changes];

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createServer as createTcpServer, type AddressInfo } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MAX_EXCHANGE_BYTES, type TrafficCounter } from '../../ports.ts';
 import {
   clockOff,
@@ -586,7 +586,7 @@ describe('HttpLung', () => {
     );
     let n = 0;
     await fc.assert(
-      fc.asyncProperty(bytes, async (answer) => {
+      fc.property(bytes, async (answer) => {
         n += 1;
         const path = `/${n}`;
         replies.set(path, answer);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BACKED_UP, readBackup, SIGNER, testBackup } from '../../test/support/backup.ts';
 import { CodecError } from '../codec.ts';
 import { BackupReader, BackupWriter } from './format.ts';
@@ -27,7 +27,8 @@ it('finds every changed byte, and every cut', () => {
 /** Without a look at the signatures of records. */
 function readForm(bytes: Uint8Array): void {
   const reader = new BackupReader();
-  for (const part of reader.push(bytes)) void part;
+  // The reader parses only as far as its parts are consumed.
+  Array.from(reader.push(bytes));
   reader.end();
 }
 
@@ -41,14 +42,14 @@ it('believes no file whose checksum is right, if the root or a record was signed
   expect(() => readBackup(file)).toThrow('wrong signature');
 });
 
-it('refuses anything else with a CodecError', () => {
+it('refuses anything else with a CodecError', async () => {
   const mangled = fc.tuple(
     fc.nat(FILE.length),
     fc.nat(60),
     fc.uint8Array({ maxLength: 40 }),
     fc.integer({ min: 1, max: 900 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(mangled, ([at, drop, insert, piece]) => {
       const bytes = Buffer.concat([FILE.subarray(0, at), insert, FILE.subarray(at + drop)]);
       if (!bytes.equals(FILE)) expect(() => readBackup(bytes, piece)).toThrow(CodecError);

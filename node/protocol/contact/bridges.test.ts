@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { toNodeId, type NodeId } from '../ids.ts';
 import { selectZoneAwareNeighbours, type ZonedRingParticipant } from './bridges.ts';
 import { BRIDGES_PER_ZONE_PAIR, MAX_PEERS_FOR_FULL_MONITORING } from './options.ts';
@@ -17,9 +17,9 @@ const names = fc
 const zonesOf = (some: readonly (string | null)[]): fc.Arbitrary<(string | null)[]> =>
   fc.array(fc.constantFrom(...some), { minLength: 2, maxLength: ALL.length, size: 'max' });
 
-it('connects all members, however they are spread over zones and whoever has none', () => {
+it('connects all members, however they are spread over zones and whoever has none', async () => {
   const spreads = names.chain((some) => zonesOf([...some, null]));
-  fc.assert(
+  await fc.assert(
     fc.property(spreads, (zones) => {
       const pairs = pairsOf(membersIn(zones));
       const reached = new Set([ALL[0]?.id]);
@@ -32,8 +32,8 @@ it('connects all members, however they are spread over zones and whoever has non
   );
 });
 
-it('is mutual and bounded where all have a zone', () => {
-  fc.assert(
+it('is mutual and bounded where all have a zone', async () => {
+  await fc.assert(
     fc.property(names.chain(zonesOf), (zones) => {
       const members = membersIn(zones);
       const pairs = pairsOf(members);

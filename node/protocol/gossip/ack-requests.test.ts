@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { AckRequestQueues } from './ack-requests.ts';
@@ -13,8 +13,8 @@ const WRITES = fc.array(fc.array(fc.constantFrom(false, false, true), { minLengt
   maxLength: 8,
 });
 
-it('completes at once exactly the writes without a refused record, and the others when there is room', () => {
-  fc.assert(
+it('completes at once exactly the writes without a refused record, and the others when there is room', async () => {
+  await fc.assert(
     fc.property(WRITES, fc.constantFrom(1, 400, 700, Infinity), (writes, push) => {
       const { refused, taken, play } = laneOf(writes, push);
       const [sound, others] = [false, true].map((isRefused) =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity } from '../../../test/support/records.ts';
 import { MAX_SUSPECTS, createSuspectsEntry, parseSuspects, parseSuspectsKey } from './suspects.ts';
 
@@ -28,8 +28,8 @@ describe('a record with suspects', () => {
     expect(parseSuspects(value).size).toBe(0);
   });
 
-  it('is read without an error, whatever the text', () => {
-    fc.assert(
+  it('is read without an error, whatever the text', async () => {
+    await fc.assert(
       fc.property(fc.string(), (tail) => parseSuspects(`{"version":1,"suspects":${tail}`).size === 0),
     );
   });

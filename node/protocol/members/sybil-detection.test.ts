@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { NodeId } from '../ids.ts';
 import { findSuspiciousAdmitters } from './sybil-detection.ts';
 
@@ -28,9 +28,9 @@ describe('who is named for unheard members', () => {
     expect(named([...all('liar'), ...all('honest')], 1)).toEqual([]);
   });
 
-  it('only somebody without whom at least that many are gone', () => {
+  it('only somebody without whom at least that many are gone', async () => {
     const name = fc.constantFrom(...HEARD, ...INVENTED);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(name, name), { minLength: 8, maxLength: 24 }), (certificates) => {
         const before = unheardOf(certificates);
         for (const { id, members } of named(certificates, 2)) {

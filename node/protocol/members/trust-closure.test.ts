@@ -1,5 +1,5 @@
 /** The list of members as each node sees it: whoever admitted each other sees the same. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { NodeId } from '../ids.ts';
 import { computeTrustClosure } from './trust-closure.ts';
 
@@ -32,8 +32,8 @@ describe('the closure of a node', () => {
     expect([...computeTrustClosure(a, tableOf(admitted), 10)]).toEqual(expected);
   });
 
-  it('is the same for all on it who have a way back, whatever else was certified', () => {
-    fc.assert(
+  it('is the same for all on it who have a way back, whatever else was certified', async () => {
+    await fc.assert(
       fc.property(pairs, (admitted) => {
         const table = tableOf(admitted);
         const closure = computeTrustClosure(a, table, NAMES.length);
@@ -46,8 +46,8 @@ describe('the closure of a node', () => {
     );
   });
 
-  it('does not depend on the order in which certificates came', () => {
-    fc.assert(
+  it('does not depend on the order in which certificates came', async () => {
+    await fc.assert(
       fc.property(pairs, fc.integer({ min: 1, max: 6 }), (admitted, max) => {
         const reversed = tableOf(admitted.toReversed());
         expect([...computeTrustClosure(a, reversed, max)]).toEqual([

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { SyncMode } from '../events.ts';
 import { INITIAL_MODE_STATE, isSteady, computeModeTransition, type ModeState } from './mode.ts';
 
@@ -115,14 +115,14 @@ describe('hysteresis', () => {
 });
 
 describe('a steady mode', () => {
-  it('is what judging it again by the same evidence leaves as it is, whenever that is', () => {
+  it('is what judging it again by the same evidence leaves as it is, whenever that is', async () => {
     const evidence = fc.record({ p2pReachedCount: fc.nat(1), httpReachedCount: fc.nat(1) });
     const step = fc.record({
       evidence,
       forced: fc.constantFrom(null, null, 'P2P' as const, 'HTTP' as const),
       afterMs: fc.constantFrom(0, 100, 400, 6_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 12 }), (steps) => {
         let state = INITIAL_MODE_STATE;
         let now = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   compareTimestamps,
   MAX_CLOCK_COUNTER,
@@ -15,8 +15,8 @@ const stamp: fc.Arbitrary<Timestamp> = fc.record({
 });
 
 describe('clock', () => {
-  it('gives every write a greater stamp than the last, whatever the wall clock does', () => {
-    fc.assert(
+  it('gives every write a greater stamp than the last, whatever the wall clock does', async () => {
+    await fc.assert(
       fc.property(stamp, wall, (last, wallMs) => {
         const next = computeNextTimestamp(last, wallMs);
         expect(compareTimestamps(next, last)).toBeGreaterThan(0);
@@ -26,8 +26,8 @@ describe('clock', () => {
     );
   });
 
-  it('gives a write a stamp above everything heard before', () => {
-    fc.assert(
+  it('gives a write a stamp above everything heard before', async () => {
+    await fc.assert(
       fc.property(stamp, stamp, wall, wall, (last, remote, heardAt, writtenAt) => {
         const next = computeNextTimestamp(advanceClock(last, remote, heardAt), writtenAt);
         expect(compareTimestamps(next, last)).toBeGreaterThan(0);
@@ -36,8 +36,8 @@ describe('clock', () => {
     );
   });
 
-  it('is idempotent and commutative when it hears stamps', () => {
-    fc.assert(
+  it('is idempotent and commutative when it hears stamps', async () => {
+    await fc.assert(
       fc.property(stamp, stamp, stamp, wall, (last, a, b, wallMs) => {
         const heard = advanceClock(advanceClock(last, a, wallMs), b, wallMs);
         expect(advanceClock(advanceClock(last, b, wallMs), a, wallMs)).toEqual(heard);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../codec.ts';
 import type { RecordId } from '../ids.ts';
@@ -10,9 +10,9 @@ import { StoredFormReader, toStoredForm } from './stored-form.ts';
 
 const author = testIdentity(1);
 
-it('keeps any value and any time in a message and in the stored form', () => {
+it('keeps any value and any time in a message and in the stored form', async () => {
   const time = fc.option(fc.integer({ min: 0, max: 2 ** 48 - 1 }), { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json(), time, (value, expiresAt) => {
       const record = testRecord({ author, value, expiresAt });
       const message = new ByteWriter(2 ** 20);
@@ -30,8 +30,8 @@ it.each([0, 65_534, 65_535])('stamps the tombstone above a record with the count
   expect(compareTimestamps(computeExpiryTimestamp(stamp), stamp)).toBeGreaterThan(0);
 });
 
-it('returns the deadlines that are due and were not removed, earliest first', () => {
-  fc.assert(
+it('returns the deadlines that are due and were not removed, earliest first', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(40), fc.option(fc.nat(100))), { size: 'large' }), (changes) => {
       const deadlines = new DeadlineHeap();
       const model = new Map<number, number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ZERO_TIMESTAMP, advanceClock, computeNextTimestamp, type Timestamp } from './clock.ts';
 import { computeContext } from './context.ts';
 import { isCovered, mergeKey, findWinningRecord } from './merge.ts';
@@ -10,19 +10,23 @@ const ada = testIdentity(1);
 const bob = testIdentity(2);
 
 describe('merge', () => {
-  it('keeps exactly the records that no later write replaced, in whatever order and however often they arrive', () => {
-    fc.assert(
-      fc.property(history(), fc.infiniteStream(fc.nat()), ({ records, replaced }, shuffle) => {
-        const alive = records.map(({ id }) => id).filter((id) => !replaced.has(id));
-        const arrivals = permuted([...records, ...records], shuffle);
-        expect(idsOf(arrivals.reduce(join, []))).toEqual(alive.sort());
-      }),
+  it('keeps exactly the records that no later write replaced, however often and in any order they arrive', async () => {
+    await fc.assert(
+      fc.property(
+        history(),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        ({ records, replaced }, shuffle) => {
+          const alive = records.map(({ id }) => id).filter((id) => !replaced.has(id));
+          const arrivals = permuted([...records, ...records], shuffle);
+          expect(idsOf(arrivals.reduce(join, []))).toEqual(alive.sort());
+        },
+      ),
       { numRuns: 200 },
     );
   });
 
-  it('is commutative, associative and idempotent over the states of replicas', () => {
-    fc.assert(
+  it('is commutative, associative and idempotent over the states of replicas', async () => {
+    await fc.assert(
       fc.property(history(), ({ states: [a = [], b = [], c = []] }) => {
         expect(idsOf(union(a, b))).toEqual(idsOf(union(b, a)));
         expect(idsOf(union(union(a, b), c))).toEqual(idsOf(union(a, union(b, c))));
@@ -32,23 +36,27 @@ describe('merge', () => {
     );
   });
 
-  it('does not depend on the order either where contexts have no room for all authors', () => {
-    fc.assert(
-      fc.property(history(1), fc.infiniteStream(fc.nat()), ({ records, replaced, states }, shuffle) => {
-        const [a = [], b = [], c = []] = states;
-        const live = idsOf(permuted([...records, ...records], shuffle).reduce(join, []));
-        expect(live).toEqual(idsOf(union(union(a, b), c)));
-        expect(live).toEqual(idsOf(union(c, union(b, a))));
-        expect(live.filter((id) => replaced.has(id))).toEqual([]);
-        expect(live.length).toBeGreaterThanOrEqual(Math.min(1, records.length));
-      }),
+  it('does not depend on the order either where contexts have no room for all authors', async () => {
+    await fc.assert(
+      fc.property(
+        history(1),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        ({ records, replaced, states }, shuffle) => {
+          const [a = [], b = [], c = []] = states;
+          const live = idsOf(permuted([...records, ...records], shuffle).reduce(join, []));
+          expect(live).toEqual(idsOf(union(union(a, b), c)));
+          expect(live).toEqual(idsOf(union(c, union(b, a))));
+          expect(live.filter((id) => replaced.has(id))).toEqual([]);
+          expect(live.length).toBeGreaterThanOrEqual(Math.min(1, records.length));
+        },
+      ),
       { numRuns: 200 },
     );
   });
 
-  it('shows the same winner everywhere, and shows it first', () => {
-    fc.assert(
-      fc.property(history(), fc.infiniteStream(fc.nat()), ({ records }, shuffle) => {
+  it('shows the same winner everywhere, and shows it first', async () => {
+    await fc.assert(
+      fc.property(history(), fc.iterator(fc.nat(), { minLength: Infinity }), ({ records }, shuffle) => {
         const live = permuted(records, shuffle).reduce(join, []);
         expect(live[0] ?? null).toBe(findWinningRecord(live));
         expect(findWinningRecord(live.toReversed())).toBe(findWinningRecord(live));
@@ -168,7 +176,7 @@ function idsOf(records: readonly { readonly id: string }[]): readonly string[] {
 }
 
 /** Fisher-Yates with the given numbers. */
-function permuted<T>(items: readonly T[], numbers: fc.Stream<number>): readonly T[] {
+function permuted<T>(items: readonly T[], numbers: Iterable<number>): readonly T[] {
   const result: T[] = [];
   const rest = [...items];
   for (const n of numbers) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testCommits, testIdentity } from '../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../codec.ts';
 import { readRecords, writeRecords } from '../record-list.ts';
@@ -23,7 +23,7 @@ describe('a record out of a message', () => {
     }
   });
 
-  it('merges as any other record', () => {
+  it('merges as any other record', async () => {
     const writes = fc.array(
       fc.record({
         author: fc.nat(AUTHORS.length - 1),
@@ -35,7 +35,7 @@ describe('a record out of a message', () => {
       }),
       { maxLength: 30 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(writes, fc.integer({ min: 1 }), (script, step) => {
         const writers = AUTHORS.map(replicaOf);
         const records = script.flatMap(({ author, key, value, wallMs, isHeard }) => {

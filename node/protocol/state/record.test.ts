@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../../sim/code-point.ts';
 import { CodecError } from '../codec.ts';
 import {
@@ -22,8 +22,8 @@ const sign = (bytes: Uint8Array): Uint8Array => ada.sign(bytes);
 const VECTORS = new URL('../../test/vectors/record-v2.json', import.meta.url);
 
 describe('record', () => {
-  it('is read back as it was signed, and verifies', () => {
-    fc.assert(
+  it('is read back as it was signed, and verifies', async () => {
+    await fc.assert(
       fc.property(legalFields(), (fields) => {
         const signed = signRecord(fields, sign);
         const read = decodeRecord(signed.bytes);
@@ -59,12 +59,12 @@ describe('record', () => {
     expect(refused).toBeGreaterThan(0);
   });
 
-  it('is refused with a CodecError or reads canonically, whatever the bytes', () => {
+  it('is refused with a CodecError or reads canonically, whatever the bytes', async () => {
     const { bytes } = contextRecord();
     const mangled = fc
       .tuple(fc.nat(bytes.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }))
       .map(([at, drop, insert]) => Buffer.concat([bytes.subarray(0, at), insert, bytes.subarray(at + drop)]));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 400 }), mangled), (input) => {
         const record = decodeOrRefuse(input);
         if (record === null) return;

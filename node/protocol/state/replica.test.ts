@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../../sim/code-point.ts';
 import { runToEnd } from '../cooperative-task.ts';
 import { compareTimestamps } from './clock.ts';
@@ -15,8 +15,8 @@ const bob = testIdentity(2);
 const eve = testIdentity(3);
 
 describe('replica', () => {
-  it('has the same root, winners and listing as every replica with the same records', () => {
-    fc.assert(
+  it('has the same root, winners and listing as every replica with the same records', async () => {
+    await fc.assert(
       fc.property(steps(), (script) => {
         const replicas = [ada, bob, eve].map(replicaOf);
         const records = play(script, replicas);
@@ -29,8 +29,8 @@ describe('replica', () => {
     );
   });
 
-  it('is the same again after its changes were stored, in any portions, and loaded', () => {
-    fc.assert(
+  it('is the same again after its changes were stored, in any portions, and loaded', async () => {
+    await fc.assert(
       fc.property(steps(), (script) => {
         const [replica, ...others] = [ada, bob, eve].map(replicaOf);
         if (replica === undefined) return;
@@ -51,8 +51,8 @@ describe('replica', () => {
     );
   });
 
-  it('keeps its trie equal to its live records, whatever happens', () => {
-    fc.assert(
+  it('keeps its trie equal to its live records, whatever happens', async () => {
+    await fc.assert(
       fc.property(steps(), fc.nat(10), fc.nat(60), (script, dropAt, collectAt) => {
         const [replica, ...others] = [ada, bob, eve].map(replicaOf);
         if (replica === undefined) return;
@@ -92,8 +92,8 @@ describe('replica', () => {
     expectTrieOfLive(replica);
   });
 
-  it('counts keys with a value, and records', () => {
-    fc.assert(
+  it('counts keys with a value, and records', async () => {
+    await fc.assert(
       fc.property(steps(), (script) => {
         const [replica, ...others] = [ada, bob, eve].map(replicaOf);
         if (replica === undefined) return;
@@ -320,8 +320,8 @@ describe('replica', () => {
     expect(() => runToEnd(replica.load(null, [], null, 0))).toThrow('loads once');
   });
 
-  it('lists keys by their UTF-8 bytes, page by page', () => {
-    fc.assert(
+  it('lists keys by their UTF-8 bytes, page by page', async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 3 })),
         fc.integer({ min: 1, max: 5 }),

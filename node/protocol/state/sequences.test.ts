@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity } from '../../../test/support/records.ts';
 import {
   areSequencesEqual,
@@ -11,14 +11,14 @@ import { VersionVector } from './version-vector.ts';
 
 const author = testIdentity(1).id;
 
-it('long vectors and their clones behave like separate sets', () => {
+it('long vectors and their clones behave like separate sets', async () => {
   const change = fc.tuple(
     fc.nat(),
     fc.integer({ min: -3, max: 140 }),
     fc.constantFrom(1, 1, 2, 70),
     fc.boolean(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 4, maxLength: 8 }), (changes) => {
       const first = { vector: new VersionVector(), set: new Set<number>() };
       const all = [first];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { toPublicKey } from '../ids.ts';
 import type { Dot } from './record.ts';
@@ -13,8 +13,8 @@ const dot: fc.Arbitrary<Dot> = fc.record({
 const dots = fc.array(dot, { maxLength: 60 });
 
 describe('a version vector', () => {
-  it('has exactly the dots that were added, in whatever order they came', () => {
-    fc.assert(
+  it('has exactly the dots that were added, in whatever order they came', async () => {
+    await fc.assert(
       fc.property(dots, dot, (added, probe) => {
         const vector = vectorOf(added);
         expect(vector.has(probe)).toBe(added.some((one) => isSame(one, probe)));
@@ -23,8 +23,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('knows the dot before another one', () => {
-    fc.assert(
+  it('knows the dot before another one', async () => {
+    await fc.assert(
       fc.property(dots, dot, (added, probe) => {
         const vector = vectorOf(added);
         const isBefore = (one: Dot): boolean =>
@@ -34,8 +34,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('joins as sets do: commutative, associative, idempotent', () => {
-    fc.assert(
+  it('joins as sets do: commutative, associative, idempotent', async () => {
+    await fc.assert(
       fc.property(dots, dots, dots, (a, b, c) => {
         const together = vectorOf([...a, ...b, ...c]);
         expect(joined(joined(vectorOf(a), vectorOf(b)), vectorOf(c)).equals(together)).toBe(true);
@@ -45,8 +45,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('is independent of its clones', () => {
-    fc.assert(
+  it('is independent of its clones', async () => {
+    await fc.assert(
       fc.property(dots, dots, dots, dots, (a, b, c, d) => {
         const first = vectorOf(a);
         const second = first.clone();
@@ -62,8 +62,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('computes the difference to another one', () => {
-    fc.assert(
+  it('computes the difference to another one', async () => {
+    await fc.assert(
       fc.property(dots, dots, dot, (a, b, probe) => {
         const left = vectorOf(a);
         const right = vectorOf(b);
@@ -77,8 +77,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('survives encoding, and equal sets have equal bytes', () => {
-    fc.assert(
+  it('survives encoding, and equal sets have equal bytes', async () => {
+    await fc.assert(
       fc.property(dots, (added) => {
         const bytes = bytesOf(vectorOf(added));
         const reader = new ByteReader(bytes);
@@ -103,8 +103,8 @@ describe('a version vector', () => {
     expect(() => VersionVector.read(new ByteReader(short))).toThrow('without ranges');
   });
 
-  it('is refused with a CodecError when its bytes are anything else', () => {
-    fc.assert(
+  it('is refused with a CodecError when its bytes are anything else', async () => {
+    await fc.assert(
       fc.property(dots, fc.nat(), fc.integer({ min: 1, max: 255 }), (added, at, flip) => {
         const bytes = Uint8Array.from(bytesOf(vectorOf(added)));
         const i = at % bytes.length;

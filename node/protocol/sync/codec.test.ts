@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CodecError } from '../codec.ts';
 import { decodeBatch, encodeBatch } from '../gossip/batch.ts';
 import type { Digest, RecordId } from '../ids.ts';
@@ -97,21 +97,21 @@ const reply: fc.Arbitrary<SyncResponse> = fc.oneof(
 );
 
 describe('messages of anti-entropy', () => {
-  it('come back as they were sent', () => {
-    fc.assert(
+  it('come back as they were sent', async () => {
+    await fc.assert(
       fc.property(request, (message) =>
         expect(decodeSyncRequest(encodeSyncRequest(message))).toEqual(message),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(reply, (message) =>
         expect(decodeSyncResponse(encodeSyncResponse(message))).toEqual(message),
       ),
     );
   });
 
-  it('are as long as is told without making them', () => {
-    fc.assert(
+  it('are as long as is told without making them', async () => {
+    await fc.assert(
       fc.property(request, reply, (asked, told) => {
         expect(computeSyncRequestBytes(asked)).toBe(encodeSyncRequest(asked).length);
         expect(computeSyncResponseBytes(told)).toBe(encodeSyncResponse(told).length);
@@ -119,8 +119,8 @@ describe('messages of anti-entropy', () => {
     );
   });
 
-  it('are refused with a CodecError when they are anything else', () => {
-    fc.assert(
+  it('are refused with a CodecError when they are anything else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         for (const decode of [decodeSyncRequest, decodeSyncResponse, decodeBatch])
           onlyCodecErrors(() => decode(bytes));
@@ -128,8 +128,8 @@ describe('messages of anti-entropy', () => {
     );
   });
 
-  it('have one encoding, and are refused or read, never anything worse, when bytes flip or are missing', () => {
-    fc.assert(
+  it('have one encoding, and are refused or read, never anything worse, when bytes flip or are missing', async () => {
+    await fc.assert(
       fc.property(request, reply, fc.nat(), fc.integer({ min: 1, max: 255 }), (asked, replied, at, flip) => {
         for (const [bytes, decode, again] of [
           [
@@ -155,8 +155,8 @@ describe('messages of anti-entropy', () => {
 });
 
 describe('gossip batches', () => {
-  it('come back as they were sent, and the same records give the same bytes', () => {
-    fc.assert(
+  it('come back as they were sent, and the same records give the same bytes', async () => {
+    await fc.assert(
       fc.property(records, (batch) => {
         expect(decodeBatch(encodeBatch(batch))).toEqual({ records: batch, awaited: null });
         expect(encodeBatch(batch)).toEqual(encodeBatch([...batch]));

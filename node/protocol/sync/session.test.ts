@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Digest, NodeId } from '../ids.ts';
 import { trustStoredRecord, type VerifiedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS, type ReplicaOptions } from '../state/replica.ts';
@@ -28,8 +28,8 @@ const VECTOR = new VersionVector();
 const ROOT = 'a'.repeat(64) as Digest;
 
 describe('a session between two replicas', () => {
-  it('makes any two replicas equal, in both directions, over the encoded messages', () => {
-    fc.assert(
+  it('makes any two replicas equal, in both directions, over the encoded messages', async () => {
+    await fc.assert(
       fc.property(keys(), keys(), keys(), (onlyOurs, onlyTheirs, shared) => {
         const [ours, theirs] = twoReplicas(onlyOurs, onlyTheirs, shared);
         const end = reconcile(ours, theirs);
@@ -40,8 +40,8 @@ describe('a session between two replicas', () => {
     );
   });
 
-  it('makes them equal as well where vectors explain nothing', () => {
-    fc.assert(
+  it('makes them equal as well where vectors explain nothing', async () => {
+    await fc.assert(
       fc.property(keys(), keys(), keys(), (onlyOurs, onlyTheirs, shared) => {
         const [ours, theirs] = twoReplicas(onlyOurs, onlyTheirs, shared);
         const end = reconcile(ours, theirs, { start: { exchangedDots: unexplained(ours, theirs) } });

@@ -1,5 +1,5 @@
 /** Version vectors for tests: a few dots of three authors. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity } from '../../../test/support/records.ts';
 import { VersionVector } from '../../protocol/state/version-vector.ts';
 

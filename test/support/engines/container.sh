@@ -12,6 +12,6 @@ start_client() {
     --volume /run/docker.sock:/var/run/docker.sock \
     --volume "$(command -v docker):/usr/local/bin/docker:ro" \
     --volume /usr/libexec/docker/cli-plugins:/usr/libexec/docker/cli-plugins:ro \
-    node:24-bookworm-slim sleep infinity >/dev/null
+    node:26-bookworm-slim sleep infinity >/dev/null
   define_as_user docker exec dev-container
 }

@@ -2,7 +2,7 @@
 #
 # Each application has a stage NAME-install, which starts a temporary database and installs the application. The image
 # NAME-db contains the resulting database files, so a project on new volumes starts without any installation.
-ARG BASE=aethel/base:24
+ARG BASE=aethel/base:26
 
 FROM ${BASE} AS debian
 USER root

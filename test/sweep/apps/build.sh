@@ -20,7 +20,7 @@ Builds the named images, or all images, as sweep-apps/IMAGE. Build an applicatio
 Images: ${ALL_IMAGES[*]}
 
 Gitea and JupyterHub come from conda-forge and need micromamba. Their environments are kept in $CACHE_DIR.
-The variable BASE names the base image, which must be Debian 12 with Node 24 (default: aethel/base:24).
+The variable BASE names the base image, which must be Debian 12 with Node 26 (default: aethel/base:26).
 HELP
 }
 
@@ -38,7 +38,7 @@ create_conda_environment() {
 
 build_image() {
   local image=$1 application=${1%-db}
-  local options=(--network host --build-arg "BASE=${BASE:-aethel/base:24}" --target "$image" --tag "sweep-apps/$image")
+  local options=(--network host --build-arg "BASE=${BASE:-aethel/base:26}" --target "$image" --tag "sweep-apps/$image")
   if [[ -v CONDA_PACKAGES[$application] ]]; then
     create_conda_environment "$application"
     options+=(--build-context "conda=$CACHE_DIR/$application")

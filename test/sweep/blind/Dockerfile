@@ -1,4 +1,4 @@
-ARG BASE=aethel/base:24
+ARG BASE=aethel/base:26
 FROM ${BASE}
 USER root
 RUN mkdir -p /usr/share/man/man1 && apt-get update \

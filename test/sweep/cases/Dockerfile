@@ -1,5 +1,5 @@
 # docker build --network host -t sweep-cases .     It installs each 'name@version' that a case names.
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 FROM ${BASE}
 USER root
 RUN mkdir -p /usr/share/man/man1 && apt-get update \

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseSql } from './sql.ts';
 
 it.each([
@@ -42,22 +42,25 @@ it('splits statements only at a semicolon outside literals and comments', () => 
   expect(statements.map(({ name }) => name)).toEqual(['BEGIN', 'SELECT FROM a', 'COMMIT']);
 });
 
-it.each(['postgresql', 'mysql'] as const)('puts no value into a name or an example, in %s', (dialect) => {
-  const quote = (value: string): string =>
-    `'${(dialect === 'mysql' ? value.replaceAll('\\', '\\\\') : value).replaceAll("'", "''")}'`;
+it.each(['postgresql', 'mysql'] as const)(
+  'puts no value into a name or an example, in %s',
+  async (dialect) => {
+    const quote = (value: string): string =>
+      `'${(dialect === 'mysql' ? value.replaceAll('\\', '\\\\') : value).replaceAll("'", "''")}'`;
 
-  fc.assert(
-    fc.property(fc.string(), fc.nat(), (value, number) => {
-      const statements = parseSql(
-        `update users set password = ${quote(value)} where id = ${number}`,
-        dialect,
-      );
+    await fc.assert(
+      fc.property(fc.string(), fc.nat(), (value, number) => {
+        const statements = parseSql(
+          `update users set password = ${quote(value)} where id = ${number}`,
+          dialect,
+        );
 
-      expect(statements).toMatchObject([{ name: 'UPDATE users' }]);
-      expect([undefined, 'update users set password = ? where id = ?']).toContain(statements[0]?.example);
-    }),
-  );
-});
+        expect(statements).toMatchObject([{ name: 'UPDATE users' }]);
+        expect([undefined, 'update users set password = ? where id = ?']).toContain(statements[0]?.example);
+      }),
+    );
+  },
+);
 
 it('shows a statement without its values', () => {
   expect(parseSql("select a\n from b where c = 'd' and e = $1", 'postgresql')).toMatchObject([

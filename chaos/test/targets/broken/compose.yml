@@ -1,6 +1,6 @@
 services:
   web:
-    image: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+    image: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
     init: true
     entrypoint: [node, /app.mts]
     volumes: ['./app.ts:/app.mts:ro']

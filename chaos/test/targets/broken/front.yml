@@ -1,5 +1,5 @@
 x-program: &program
-  image: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+  image: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
   init: true
   entrypoint: [node, /program.mts]
 

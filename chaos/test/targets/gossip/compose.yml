@@ -1,6 +1,6 @@
 # Two peers that gossip over UDP, and a web server in the network of one of them.
 x-app: &app
-  image: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+  image: ${AETHEL_BASE_IMAGE:-node:26-bookworm-slim}
   init: true
   entrypoint: [node, /app.mjs]
   volumes: ['./app.mjs:/app.mjs:ro']

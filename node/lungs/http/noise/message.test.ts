@@ -1,16 +1,16 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decryptMessage, computeMaxEncryptedBytes, encryptMessage, MAX_PART_BYTES } from './message.ts';
 
 const KEY = new Uint8Array(32).fill(1);
 const HEAD = { method: 'POST', target: '/é', headers: { a: 'b' } };
 
-it('holds a head and a body of any size, in no more bytes than announced', () => {
+it('holds a head and a body of any size, in no more bytes than announced', async () => {
   const size = fc.oneof(
     fc.integer({ min: 0, max: 300 }),
     fc.integer({ min: MAX_PART_BYTES - 200, max: MAX_PART_BYTES + 50 }),
     fc.integer({ min: 2 * MAX_PART_BYTES - 200, max: 2 * MAX_PART_BYTES + 50 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(size, fc.integer({ min: 0, max: 2 ** 32 - 1 }), (bytes, number) => {
       const body = new Uint8Array(bytes).fill(7);
       const encrypted = encryptMessage(KEY, number, { head: HEAD, body });

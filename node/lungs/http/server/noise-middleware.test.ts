@@ -1,5 +1,5 @@
 import { request as httpRequest } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   CLUSTER_KEY,
   eventsOf,
@@ -62,7 +62,7 @@ it('refuses a request that was changed anywhere', async () => {
   await ask(server, session.encrypt(requestOf(READ)));
   server.events.length = 0;
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.integer({ min: 1, max: 255 }), async (place, flip) => {
+    fc.property(fc.nat(), fc.integer({ min: 1, max: 255 }), async (place, flip) => {
       const { bytes } = session.encrypt(requestOf({ ...READ, method: 'POST', target: SYNC_PATH }));
       const at = place % bytes.length;
       bytes[at] = (bytes[at] ?? 0) ^ flip;
@@ -167,7 +167,7 @@ it('survives any request of a stranger', async () => {
     fc.constant(start.requestBody.subarray(0, 48)),
   );
   await fc.assert(
-    fc.asyncProperty(bytes, async (body) => {
+    fc.property(bytes, async (body) => {
       expect((await post(server.url, body)).status).toBe(401);
     }),
     { numRuns: 100 },

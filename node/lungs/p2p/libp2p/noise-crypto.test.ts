@@ -1,5 +1,5 @@
 import { pureJsCrypto as reference } from '@chainsafe/libp2p-noise';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { noiseCrypto } from './noise-crypto.ts';
 
 const bytesOf = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
@@ -12,8 +12,8 @@ const packets = fc.tuple(
 );
 
 describe('the primitives of Noise', () => {
-  it('derive the same hashes and keys as the library’s own', () => {
-    fc.assert(
+  it('derive the same hashes and keys as the library’s own', async () => {
+    await fc.assert(
       fc.property(bytesOf(32), fc.uint8Array(), (key, data) => {
         expect(hex(noiseCrypto.hashSHA256(data))).toBe(hex(reference.hashSHA256(data)));
         expect(noiseCrypto.getHKDF(key, data).map(hex)).toEqual(reference.getHKDF(key, data).map(hex));
@@ -38,8 +38,8 @@ describe('the primitives of Noise', () => {
     );
   });
 
-  it('seal as the library’s own do, and open a packet in its own memory', () => {
-    fc.assert(
+  it('seal as the library’s own do, and open a packet in its own memory', async () => {
+    await fc.assert(
       fc.property(packets, ([plain, ...rest]) => {
         const packet = noiseCrypto.chaCha20Poly1305Encrypt(plain, ...rest).subarray();
         expect(hex(packet)).toBe(hex(reference.chaCha20Poly1305Encrypt(plain, ...rest)));
@@ -49,8 +49,8 @@ describe('the primitives of Noise', () => {
     );
   });
 
-  it('refuse a packet that was changed or cut', () => {
-    fc.assert(
+  it('refuse a packet that was changed or cut', async () => {
+    await fc.assert(
       fc.property(packets, fc.nat(), ([plain, ...rest], place) => {
         const packet = noiseCrypto.chaCha20Poly1305Encrypt(plain, ...rest).subarray();
         const changed = packet.map((byte, at) => (at === place % packet.length ? byte ^ 1 : byte));

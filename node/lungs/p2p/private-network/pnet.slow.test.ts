@@ -1,7 +1,7 @@
 /** The private network: against libp2p's own implementation, and while the cluster's key is being changed. */
 import { preSharedKey } from '@libp2p/pnet';
 import { byteStream, multiaddrConnectionPair } from '@libp2p/utils';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   identityFrom,
   linked,
@@ -77,7 +77,7 @@ it.each<[Phase, Phase]>([
 
 it('finds the key however the first bytes are split', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(OLD, NEW),
       fc.uint8Array({ maxLength: 300 }),
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 20 }),

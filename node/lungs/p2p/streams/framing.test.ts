@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FrameError } from '../../../errors.ts';
 import { FrameDecoder, encodeFrame } from './framing.ts';
 
 describe('framing', () => {
-  it('returns the bodies in order, however the bytes are split', () => {
-    fc.assert(
+  it('returns the bodies in order, however the bytes are split', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 }),
         fc.integer({ min: 1, max: 50 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Digest } from '../../../protocol/ids.ts';
 import { vectors } from '../../../test/support/version-vectors.ts';
 import { MAX_HEARTBEAT_BYTES, decodeHeartbeat, encodeHeartbeat } from './heartbeats.ts';
@@ -23,17 +23,21 @@ const beats = fc.record({
 });
 
 describe('a beat on the wire', () => {
-  it('reads back as written', () => {
-    fc.assert(fc.property(beats, (beat) => expect(decodeHeartbeat(encodeHeartbeat(beat))).toEqual(beat)));
+  it('reads back as written', async () => {
+    await fc.assert(
+      fc.property(beats, (beat) => expect(decodeHeartbeat(encodeHeartbeat(beat))).toEqual(beat)),
+    );
   });
 
-  it('says that its sender is lazy, and keeps the other flags', () => {
+  it('says that its sender is lazy, and keeps the other flags', async () => {
     const lazy = beats.map((beat) => ({ ...beat, beacon: { ...beat.beacon, isLazy: true } }));
-    fc.assert(fc.property(lazy, (beat) => expect(decodeHeartbeat(encodeHeartbeat(beat))).toEqual(beat)));
+    await fc.assert(
+      fc.property(lazy, (beat) => expect(decodeHeartbeat(encodeHeartbeat(beat))).toEqual(beat)),
+    );
   });
 
-  it('is decoded or refused, whatever the bytes', () => {
-    fc.assert(
+  it('is decoded or refused, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ minLength: 73, maxLength: 73 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { until } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
@@ -13,9 +13,9 @@ import { VectorReceiver, VectorSender } from './vector-parts.ts';
 const BEACON = { root: '0'.repeat(64) as Digest, records: 0, wallMs: 1, isWatching: true, isResting: false };
 
 describe('a vector in parts', () => {
-  it('arrives exactly or not yet, however it grows and shrinks', () => {
+  it('arrives exactly or not yet, however it grows and shrinks', async () => {
     const change = fc.tuple(fc.nat(2), fc.nat(200), fc.integer({ min: 1, max: 500 }), fc.nat(5));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 10 }), (changes) => {
         const send = stream();
         let vector = new VersionVector();

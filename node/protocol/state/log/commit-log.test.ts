@@ -1,6 +1,6 @@
 /** The log against RFC 6962 as written, and `node/test/vectors/log-v1.json`. */
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { logOf, rfcPath, rfcProof, rfcRoot, testEntries } from '../../../../test/support/commit-log.ts';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { signCheckpoint } from './checkpoint.ts';
@@ -39,8 +39,8 @@ it('has the root that Certificate Transparency gives for its test entries', () =
   );
 });
 
-it('gives the roots and proofs of the RFC without the pages before the older size', () => {
-  fc.assert(
+it('gives the roots and proofs of the RFC without the pages before the older size', async () => {
+  await fc.assert(
     fc.property(sizes, ([m, n]) => {
       const log = logOf(entries, Math.floor((m - 1) / 64));
       const leaves = hashes.slice(0, n);
@@ -51,9 +51,9 @@ it('gives the roots and proofs of the RFC without the pages before the older siz
   );
 });
 
-it('accepts a proof, and none with a hash changed, added or left out', () => {
+it('accepts a proof, and none with a hash changed, added or left out', async () => {
   const wrong = Buffer.alloc(32);
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, ([m, n]) => {
       const older = headAt(m);
       const newer = headAt(n);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import {
   HASH_BYTES,
@@ -45,8 +45,8 @@ describe('the tree of a commit', () => {
     }
   });
 
-  it('follows from some leaves and the hashes that they lack, and from no fewer', () => {
-    fc.assert(
+  it('follows from some leaves and the hashes that they lack, and from no fewer', async () => {
+    await fc.assert(
       fc.property(someOf, ({ leaves, there }) => {
         const { tree, root } = treeOf(leaves);
         const paths = there.map((index) => ({ index, path: pathOf(tree, leaves, index) }));
@@ -66,8 +66,8 @@ describe('the tree of a commit', () => {
     );
   });
 
-  it('tells how many hashes a run of leaves lacks', () => {
-    fc.assert(
+  it('tells how many hashes a run of leaves lacks', async () => {
+    await fc.assert(
       fc.property(sizes, fc.nat(), fc.nat(), (leaves, one, other) => {
         const [from, to] = [one % leaves, other % leaves].toSorted((a, b) => a - b) as [number, number];
         const { tree } = treeOf(leaves);

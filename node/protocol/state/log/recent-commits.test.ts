@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../../codec.ts';
 import { readRecords, writeRecords } from '../../record-list.ts';
@@ -43,9 +43,9 @@ it('accuses once for a sequence, however many commits use it and however often t
   expect(receive(newReplica(), [...records, ...records])).toHaveLength(1);
 });
 
-it('accuses no honest author, in whatever order and parts its commits come', () => {
+it('accuses no honest author, in whatever order and parts its commits come', async () => {
   const records = [bob, eve].flatMap((author) => testCommits(author, [1, 4, 2, 1, 7], author.id).flat());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.shuffledSubarray(records), { maxLength: 4 }), (messages) => {
       const replica = newReplica();
       expect(messages.flatMap((message) => receive(replica, message))).toEqual([]);

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BlockAllocator, type BlockPosition } from './block-allocator.ts';
 
 const SLAB_BYTES = 4_096;
 
-it('keeps every block whole and bounds the waste, whatever replaces what', () => {
+it('keeps every block whole and bounds the waste, whatever replaces what', async () => {
   const overwrite = fc.tuple(fc.nat(60), fc.constantFrom(1, 4, 5, 97, 100, 300, 400, 3_000));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(overwrite, { minLength: 300 }), (overwrites) => {
       const { blocks, write, read } = numbered();
       for (const [number, length] of overwrites) write(number, length);

@@ -1,15 +1,15 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FingerprintMap } from './fingerprint-map.ts';
 import { Fingerprinter } from './fingerprinter.ts';
 
 describe('fingerprint map', () => {
-  it('keeps every pair, even with equal or crowded fingerprints', () => {
+  it('keeps every pair, even with equal or crowded fingerprints', async () => {
     const fingerprint = fc.oneof(
       fc.constantFrom(0, 1, 2 ** 31, 2 ** 32 - 2, 2 ** 32 - 1),
       fc.integer({ min: 0, max: 2 ** 32 - 1 }),
     );
     const step = fc.record({ fingerprint, number: fc.nat(20), isGoing: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const map = new FingerprintMap();
         const model = new Map<string, { fingerprint: number; number: number }>();
@@ -98,9 +98,9 @@ describe('fingerprinter', () => {
     expect(one.hashHexDigest('0'.repeat(64))).not.toBe(other.hashHexDigest('0'.repeat(64)));
   });
 
-  it('is the same for text and bytes', () => {
+  it('is the same for text and bytes', async () => {
     const fingerprinter = new Fingerprinter(Uint8Array.of(1));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 8, maxLength: 32 }), fc.nat(5), (digest, from) => {
         const bytes = Buffer.concat([Buffer.alloc(from), digest]);
         expect(fingerprinter.hashBinaryDigest(bytes, from)).toBe(

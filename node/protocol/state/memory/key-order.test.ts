@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ALL_KEYS } from '../key-range.ts';
 import { KeyOrder } from './key-order.ts';
 
-it('stays sorted while keys with shared prefixes and zeros come and go', () => {
+it('stays sorted while keys with shared prefixes and zeros come and go', async () => {
   const part = fc.constantFrom('\0', 'a', 'b', 'é', 'a long shared part/');
   const ends = fc.array(fc.string({ unit: part, maxLength: 5 }), { maxLength: 200, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.string({ unit: part }), ends, fc.nat(5))), (rounds) => {
       const { keys, add, remove, list } = make();
       for (const [prefix, added, every] of rounds) {

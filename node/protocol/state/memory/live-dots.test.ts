@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { countCalls } from '../../../test/support/count-calls.ts';
 import type { NodeId } from '../../ids.ts';
 import { toNodeId } from '../../ids.ts';
@@ -19,9 +19,9 @@ const dot = fc.record({
   ),
 });
 
-it('finds the live dots among those of a vector, in their order', () => {
+it('finds the live dots among those of a vector, in their order', async () => {
   const change = fc.record({ dot, isAdded: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(change, { maxLength: 300 }),
       fc.array(dot),
@@ -60,10 +60,10 @@ it('takes no memory for what is gone', () => {
   expect(dots.findFirstSequence(author, START, START + 10 ** 8)).toBe(START + 10 ** 8);
 });
 
-it('finds the first live dot of any range while pages come and go', () => {
+it('finds the first live dot of any range while pages come and go', async () => {
   const [author] = AUTHORS as [NodeId];
   const sequences = fc.nat(20).map((n) => START + 300 * n);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(sequences, sequences, sequences), { minLength: 60 }), (steps) => {
       const dots = new LiveDots();
       const live = new Set<number>();

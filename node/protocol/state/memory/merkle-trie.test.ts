@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import { computeKeyPath } from '../merkle.ts';
 import { MerkleTrie } from './merkle-trie.ts';
@@ -8,8 +8,8 @@ import { MerkleTrie } from './merkle-trie.ts';
 const VECTORS = new URL('../../../test/vectors/merkle-v1.json', import.meta.url);
 
 describe('merkle trie', () => {
-  it('has the root of what it holds, whatever was set and removed on the way', () => {
-    fc.assert(
+  it('has the root of what it holds, whatever was set and removed on the way', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(path(), ids()), { maxLength: 120 }), (steps) => {
         const trie = new MerkleTrie();
         const model = new Map<string, readonly RecordId[]>();
@@ -39,8 +39,8 @@ describe('merkle trie', () => {
     }
   });
 
-  it('has equal roots only for equal sets', () => {
-    fc.assert(
+  it('has equal roots only for equal sets', async () => {
+    await fc.assert(
       fc.property(entries(), entries(), (a, b) => {
         const isEqual = textOf(a) === textOf(b);
         expect(trieOf([...a]).getRoot() === trieOf([...b]).getRoot()).toBe(isEqual);
@@ -49,8 +49,8 @@ describe('merkle trie', () => {
     );
   });
 
-  it('answers for every prefix as specified, also for one below a bucket', () => {
-    fc.assert(
+  it('answers for every prefix as specified, also for one below a bucket', async () => {
+    await fc.assert(
       fc.property(entries(), fc.tuple(path(), fc.nat(8)), (model, [at, depth]) => {
         const trie = trieOf([...model]);
         const prefix = at.slice(0, depth);
@@ -68,8 +68,8 @@ describe('merkle trie', () => {
     );
   });
 
-  it('leads a descent to exactly the differing ids', () => {
-    fc.assert(
+  it('leads a descent to exactly the differing ids', async () => {
+    await fc.assert(
       fc.property(entries(), entries(), entries(), (common, a, b) => {
         const left = new Map([...common, ...a]);
         const right = new Map([...common, ...b]);

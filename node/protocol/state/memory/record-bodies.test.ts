@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { runToEnd } from '../../cooperative-task.ts';
 import { toStoredForm, StoredFormReader } from '../stored-form.ts';
 import { computeContext } from '../context.ts';
@@ -14,13 +14,13 @@ const AUTHOR = testIdentity(1);
 const OPTIONS = { largeRecordThresholdBytes: 400, maxCachedBytes: 3_000 };
 
 describe('a record store with the bodies of large records elsewhere', () => {
-  it('answers as one that holds everything, however late the disk is', () => {
+  it('answers as one that holds everything, however late the disk is', async () => {
     const step = fc.record({
       key: fc.constantFrom('a', 'b', 'c', 'd'),
       kind: fc.constantFrom('write', 'write', 'conflict', 'remove', 'flush', 'restart'),
       size: fc.constantFrom(0, 100, 600, 2_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const disk = new LazyDisk();
         const whole = new RecordStore(SECRET);

@@ -1,5 +1,5 @@
 import { runToEnd } from '../../cooperative-task.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { countCalls } from '../../../test/support/count-calls.ts';
 import { toStoredForm, StoredFormReader } from '../stored-form.ts';
 import { ALL_KEYS, createRangeAfterKey, createPrefixRange, type KeyRange } from '../key-range.ts';
@@ -78,8 +78,8 @@ describe('record store', () => {
     expect(countCalls(FingerprintMap.prototype, 'first', askTwice)).toBe(1);
   });
 
-  it('answers as a map of plain objects does, whatever comes and goes', () => {
-    fc.assert(
+  it('answers as a map of plain objects does, whatever comes and goes', async () => {
+    await fc.assert(
       fc.property(fc.array(step(), { maxLength: 120 }), (steps) => {
         const store = new RecordStore(SECRET);
         const model = new Model();
@@ -113,13 +113,13 @@ describe('record store', () => {
     );
   });
 
-  it('loads the same as putting one by one, without further records of a key', () => {
+  it('loads the same as putting one by one, without further records of a key', async () => {
     const written = fc.record({
       key: fc.constantFrom(...KEYS),
       author: fc.nat(1),
       sequence: fc.integer({ min: 1, max: 9 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(written, { maxLength: 60 }), (writes) => {
         const records = writes.map(({ key, author, sequence }, at) =>
           testRecord({
@@ -286,14 +286,14 @@ describe('record store', () => {
     expect(store.getMemoryUse().heldBytes).toBeLessThanOrEqual(slabBytes);
   });
 
-  it('finds each record after it was moved, even when records share a dot or a key', () => {
+  it('finds each record after it was moved, even when records share a dot or a key', async () => {
     const step = fc.record({
       key: fc.constantFrom(...KEYS),
       sequence: fc.integer({ min: 1, max: 3 }),
       size: fc.constantFrom(1, 300, 1_500),
       gone: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 40, maxLength: 120 }), (steps) => {
         const store = new RecordStore(SECRET);
         const model = new Model();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { computeBodyLength } from '../record.ts';
 import { SealStore } from './seal-store.ts';
@@ -12,14 +12,14 @@ const seals = commits.map((commit) =>
 );
 
 describe('seals in memory', () => {
-  it('are returned as they were added, whatever comes and goes', () => {
+  it('are returned as they were added, whatever comes and goes', async () => {
     const step = fc.record({
       commit: fc.nat(commits.length - 1),
       from: fc.nat(499),
       count: fc.integer({ min: 1, max: 20 }),
       isAdding: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (script) => {
         const memory = new SealStore();
         const here: { readonly seal: Buffer; readonly index: number; readonly link: number }[] = [];

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Slab } from './slab.ts';
 
 describe('slab', () => {
-  it('keeps every item as it was written, whatever is freed and allocated around it', () => {
-    fc.assert(
+  it('keeps every item as it was written, whatever is freed and allocated around it', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(), { maxLength: 300 }), (steps) => {
         const slab = new Slab(12, 4);
         const kept = new Map<number, number>();

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import { TombstoneList } from './tombstone-list.ts';
 
 const idOf = (serial: number): RecordId => serial.toString(16).padStart(64, 'a') as RecordId;
 
-it('behaves like a sorted map', () => {
+it('behaves like a sorted map', async () => {
   const step = fc.tuple(fc.constantFrom('add', 'add', 'remove', 'sweep'), fc.nat(200), fc.nat(80));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const list = new TombstoneList();
       const model = new Map<number, number>();

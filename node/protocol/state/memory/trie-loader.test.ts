@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import { runToEnd } from '../../cooperative-task.ts';
 import { computeKeyPath } from '../merkle.ts';
@@ -19,8 +19,8 @@ describe('trie load', () => {
     },
   );
 
-  it('equals setting the entries one by one, whatever was set before and after', () => {
-    fc.assert(
+  it('equals setting the entries one by one, whatever was set before and after', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof({ weight: 3, arbitrary: fc.constant([]) }, steps(20)),
         steps(120),

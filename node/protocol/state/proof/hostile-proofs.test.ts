@@ -1,5 +1,5 @@
 /** Liars sign records with any context. The proofs of an honest node must stay valid, and say what it serves. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 import { volume } from '../../../../chaos/test/support/volume.ts';
 import { createProofDocument, signRoot, verifyProofDocument } from './proof-document.ts';
@@ -24,7 +24,7 @@ it('proves a key whose collected tombstone has returned beside a record that rep
   expect(replica.getLiveRecords(KEY).map(({ id }) => id)).toEqual([unclosed.id, tombstone.id]);
 });
 
-it('proves a key after any records, claims and collections', () => {
+it('proves a key after any records, claims and collections', async () => {
   const dots = liars
     .map(({ id }) => id)
     .toSorted()
@@ -48,7 +48,7 @@ it('proves a key after any records, claims and collections', () => {
     return fc.array(step, { maxLength: 20, size: 'max' });
   });
 
-  fc.assert(
+  await fc.assert(
     fc.property(scripts, (script) => {
       playAndProve(script);
     }),

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODE_POINT } from '../../../../sim/code-point.ts';
 import type { RecordId } from '../../ids.ts';
 import { mergeKey } from '../merge.ts';
@@ -80,9 +80,9 @@ describe('proof document', () => {
     );
   });
 
-  it('is invalid when any one character changes its meaning', () => {
+  it('is invalid when any one character changes its meaning', async () => {
     const keys = ['greeting', 'disputed', 'deleted'];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...keys), fc.nat(), fc.integer({ min: 1, max: 127 }), (key, at, flip) => {
         const text = JSON.stringify(documentOf(key));
         const i = at % text.length;
@@ -100,10 +100,10 @@ describe('proof document', () => {
     );
   });
 
-  it('never proves anything false, whatever fields of two documents are mixed', () => {
+  it('never proves anything false, whatever fields of two documents are mixed', async () => {
     const keys = ['greeting', 'disputed', 'deleted', 'nowhere', 'k1', 'k2'];
     const fields = Object.keys(documentOf('k1')) as (keyof ProofDocument)[];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...keys),
         fc.constantFrom(...keys),
@@ -123,7 +123,7 @@ describe('proof document', () => {
     );
   });
 
-  it('never throws on any JSON', () => {
+  it('never throws on any JSON', async () => {
     const shapes = fc.record(
       {
         version: fc.constant(1),
@@ -137,7 +137,7 @@ describe('proof document', () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), shapes), (json) => {
         expect(verifyProofDocument(json, null).ok).toBe(false);
       }),

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import { computeKeyPath } from '../merkle.ts';
 import { MerkleTrie } from '../memory/merkle-trie.ts';
 import { parseMerkleProof, createMerkleProof, verifyMerkleProof, type MerkleProof } from './proof.ts';
 
 describe('merkle proof', () => {
-  it('proves the ids of every key, and the absence of every other key', () => {
-    fc.assert(
+  it('proves the ids of every key, and the absence of every other key', async () => {
+    await fc.assert(
       fc.property(fc.nat(400), fc.nat(1000), (size, probe) => {
         const trie = trieOf(size);
         const path = computeKeyPath(`k${probe}`);
@@ -112,8 +112,8 @@ describe('merkle proof', () => {
     expect(verifyMerkleProof(bent as MerkleProof, trie.getRoot(), computeKeyPath('k1')).ok).toBe(false);
   });
 
-  it('never throws on any JSON', () => {
-    fc.assert(
+  it('never throws on any JSON', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (json) => {
         expect(
           verifyMerkleProof(json as unknown as MerkleProof, trieOf(3).getRoot(), computeKeyPath('k')).ok,
