@@ -1,41 +1,48 @@
-/** Each guard is compared with plain Node, so these tests also fail when a guard is no longer needed. */
+/** Most guards are compared with plain Node, so that a test also fails when its guard is no longer needed. */
 import { once } from 'node:events';
 import { createServer, IncomingMessage, type Server } from 'node:http';
-import { connect, type AddressInfo } from 'node:net';
+import { connect, type AddressInfo, type Socket } from 'node:net';
+import { setImmediate } from 'node:timers/promises';
 import { abortConnection, allowHalfClosedConnections, CoalescingRequest } from './http-server.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n';
 
 it.each([
-  ['CoalescingRequest', CoalescingRequest, 11],
-  ['IncomingMessage', IncomingMessage, 5_000],
-])('%s gets a body of 5,000 single bytes in so many chunks', async (_name, Request, expected) => {
+  ['CoalescingRequest', CoalescingRequest, 9],
+  ['IncomingMessage', IncomingMessage, 500],
+])('%s gets a body of 500 separately sent bytes in so many chunks', async (_name, Request, expected) => {
+  const server = createServer({ IncomingMessage: Request });
+  const client = await connectTo(server);
+  client.write('PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 500\r\n\r\n');
+  const [request] = (await once(server, 'request')) as [IncomingMessage];
   const chunks: Buffer[] = [];
-  const server = createServer({ IncomingMessage: Request }, (request, response) => {
-    request.on('data', (chunk: Buffer) => chunks.push(chunk)).on('end', () => response.end());
-  });
-  const head = 'PUT / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n';
-  await exchange(server, `${head}${'1\r\nx\r\n'.repeat(5_000)}0\r\n\r\n`);
-  expect([chunks.length, Buffer.concat(chunks).length]).toEqual([expected, 5_000]);
+  const ended = once(
+    request.on('data', (chunk: Buffer) => chunks.push(chunk)),
+    'end',
+  );
+
+  // Node joins the bytes that it reads at once, so each byte waits until the server has read the previous byte.
+  for (let i = 0; i < 500; i += 1) {
+    const bytesReadBefore = request.socket.bytesRead;
+    client.write('x');
+    while (request.socket.bytesRead === bytesReadBefore) await setImmediate();
+  }
+  await ended;
+  client.destroy();
+  server.close();
+
+  expect([chunks.length, Buffer.concat(chunks).length]).toEqual([expected, 500]);
 });
 
-it.each([
-  ['abortConnection', abortConnection, 1],
-  [
-    'destroy',
-    (socket: { destroy(): unknown }) => {
-      socket.destroy();
-    },
-    100,
-  ],
-])('after %s, Node has parsed so many of 100 pipelined requests', async (_name, close, expected) => {
+// Node 26.0 would parse all requests, whereas 26.15 stops by itself. test/platforms runs this test on both.
+it('parses no further pipelined request after abortConnection', async () => {
   let requests = 0;
   const server = createServer(({ socket }) => {
     requests += 1;
-    close(socket);
+    abortConnection(socket);
   });
   await exchange(server, GET.repeat(100));
-  expect(requests).toBe(expected);
+  expect(requests).toBe(1);
 });
 
 it.each([
@@ -47,10 +54,15 @@ it.each([
   expect((await exchange(server, GET)).endsWith('late')).toBe(isAnswered);
 });
 
+async function connectTo(server: Server): Promise<Socket> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return connect({ port: (server.address() as AddressInfo).port, host: '127.0.0.1', noDelay: true });
+}
+
 /** Sends the text and half-closes. @returns all that the server sent */
 async function exchange(server: Server, text: string): Promise<string> {
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').end(text);
+  const socket = await connectTo(server);
+  socket.end(text);
   let received = '';
   socket
     .on('data', (bytes) => {

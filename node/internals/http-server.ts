@@ -81,9 +81,9 @@ function flushPendingBlock(request: CoalescingRequest): boolean {
 /**
  * Closes a connection, and discards the requests that Node.js has read from the connection but has not parsed yet.
  *
- * After `destroy` alone, Node.js still parses up to 3,000 pipelined requests, and keeps them until the end of the
+ * After `destroy` alone, Node.js 26.0 still parses up to 3,000 pipelined requests, and keeps them until the end of the
  * current turn of the event loop. A thousand such connections exhaust the memory. The only way to prevent that is to
- * make the socket's undocumented `parser` fail.
+ * make the socket's undocumented `parser` fail. Node.js 26.15 no longer needs this.
  */
 export function abortConnection(socket: Socket & { parser?: { onIncoming: () => number } | null }): void {
   if (socket.parser) socket.parser.onIncoming = () => LLHTTP_ERROR_CODE;

@@ -278,8 +278,9 @@ export function createFileDestination(path: string, maxBytes: number): LogDestin
 
     // A new file gets the permissions of the file that it replaces, so that a private log stays private.
     const mode = stats === undefined ? READ_WRITE_PERMISSIONS : stats.mode & READ_WRITE_PERMISSIONS;
-    // rotating-file-stream passes a falsy index for the current file, and a positive index for a rotated file.
-    const getFileName = (index: number | Date | null): string => (index ? `${path}.old` : path);
+    // rotating-file-stream passes null for the current file. It demands a distinct name for each index, although it
+    // keeps only the file with the index 1.
+    const getFileName = (index: number | null): string => path + '.old'.repeat(index ?? 0);
     const stream = createStream(getFileName, { rotate: 1, size: `${maxBytes}B`, mode });
 
     stream.on('error', (error: NodeJS.ErrnoException) => {

@@ -50,9 +50,12 @@ needs(LINUX).describe.each([OLDEST_NODE, CURRENT_NODE])('Node $node with npm $np
     for (const script of SCRIPTS_WITH_HELP) {
       expect(await terminal.run(`npm run --silent ${script} -- --help`)).toMatch(/usage|npm run/i);
     }
-    expect(await terminal.run('npm test -- scripts/versions')).toContain('PASS');
     expect(await terminal.run('npx aethel --version')).toContain(manifest.version);
     expect(await terminal.run('npx aethel-chaos --version')).toContain(manifest.version);
+  });
+
+  it('passes the tests of the code that depends on internals of Node', async () => {
+    expect(await terminal.run('npm test -- node/internals')).toContain('PASS');
   });
 
   it('refuses to run without the options that npm has kept', async () => {
