@@ -49,7 +49,8 @@ try {
   await buildRelease();
 } catch (error) {
   // Ctrl-C also ends the child processes, and their failure can arrive before this process has handled the signal.
-  // Waiting for one turn of the event loop lets the signal handler run first.
+  // The first wait may end before the event loop has polled for signals again, but the second cannot.
+  await setImmediate();
   await setImmediate();
   console.error(signal.aborted ? 'Interrupted. No file was written.' : getErrorMessage(error));
   process.exitCode = signal.aborted ? getExitCode() : 1;
