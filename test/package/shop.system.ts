@@ -3,7 +3,9 @@ import { besideBusyLoops, useShop } from './shop.ts';
 
 /** By bug: what the message of its test must say. */
 const CAUSES = {
-  'idle-error': /api exited unexpectedly with code 1.*(terminating connection|Connection terminated)/s,
+  // The API and the worker share this bug. It ends whichever of them has an idle connection at the time.
+  'idle-error':
+    /(api|worker) exited unexpectedly with code 1.*(terminating connection|Connection terminated)/s,
   leak: /timeout exceeded when trying to connect/,
   double: /appears 2 times in the result/,
   'dual-write': /was never processed.*enqueue: /s,

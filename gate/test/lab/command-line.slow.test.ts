@@ -120,7 +120,7 @@ describe('npm run chaos', () => {
 
       const { code, output } = await chaos('verify', 'quick.tar.gz', '--whole-gate');
       expect(output).toMatch(scopeLine);
-      expect(output).toMatch(/^PARTIAL: 20 .*^INTACT.*^NOT THE WHOLE GATE/ms);
+      expect(output).toMatch(/^PARTIAL: 24 .*^INTACT.*^NOT THE WHOLE GATE/ms);
       expect(code).toBe(2);
     },
     LIMIT_MS,

@@ -10,10 +10,11 @@ import { keyUrl, talk } from '../../../test/support/talk.ts';
 
 const id = (bytes: number): z.ZodString => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));
 const nanos = z.string().regex(/^\d{19}$/);
-const attributes = z.array(
-  z.strictObject({ key: z.string(), value: z.strictObject({ stringValue: z.string() }) }),
-);
-const none = z.literal(0);
+const attributes = z
+  .array(z.strictObject({ key: z.string(), value: z.strictObject({ stringValue: z.string() }) }))
+  .default([]);
+// Protobuf's JSON mapping allows a sender to omit every field that has its default value.
+const none = z.literal(0).optional();
 const Span = z.strictObject({
   traceId: id(16),
   spanId: id(8),
@@ -23,18 +24,20 @@ const Span = z.strictObject({
   startTimeUnixNano: nanos,
   endTimeUnixNano: nanos,
   attributes,
-  links: z.array(
-    z.strictObject({
-      traceId: id(16),
-      spanId: id(8),
-      attributes,
-      droppedAttributesCount: none,
-      flags: z.int(),
-    }),
-  ),
+  links: z
+    .array(
+      z.strictObject({
+        traceId: id(16),
+        spanId: id(8),
+        attributes,
+        droppedAttributesCount: none,
+        flags: z.int(),
+      }),
+    )
+    .default([]),
   flags: z.int(),
-  status: z.strictObject({ code: z.literal(0) }),
-  events: z.tuple([]),
+  status: z.strictObject({ code: none }).optional(),
+  events: z.tuple([]).optional(),
   droppedAttributesCount: none,
   droppedEventsCount: none,
   droppedLinksCount: none,
@@ -96,6 +99,8 @@ it('shows a write in one trace, from the answer to the last disk, and in that of
   const ours = (): readonly Received[] => spans.filter(({ traceId }) => record.startsWith(traceId));
   await poll(async () => (ours().length === 4 ? true : null), { everyMs: 50, budgetMs: 30_000 });
 
+  expect(complaints).toEqual([]);
+
   const [write, ...more] = ours().filter(({ name }) => name === 'write');
   const stores = ours().filter(({ name }) => name === 'store');
   expect([more, new Set(stores.map(({ from }) => from)).size]).toEqual([[], 3]);
@@ -105,6 +110,5 @@ it('shows a write in one trace, from the answer to the last disk, and in that of
   expect(spans.filter(({ traceId }) => traceId === trace)).toEqual([
     expect.objectContaining({ name: 'write', parentSpanId: parent, from: write?.from, links }),
   ]);
-  expect(complaints).toEqual([]);
   expect(JSON.stringify(spans)).not.toContain('secret');
 }, 60_000);
