@@ -47,11 +47,16 @@ export const requestsWorkload: TargetWorkload = {
   open(lab, schedule) {
     // Simulated nodes have no HTTP API.
     if (lab.cluster.backend === 'simulated') return null;
-    return createClients(getOrCreateContext(lab, schedule));
+    const mixesVersions = schedule.steps.some((step) => step.do === 'fault' && step.spec.kind === 'upgrade');
+    return createClients(getOrCreateContext(lab, schedule), mixesVersions);
   },
 };
 
-function createClients(context: GateContext): WorkloadClients {
+/**
+ * @param mixesVersions Whether nodes run another version during the faults. All requests are then sent at the end,
+ *   because they come from this version's OpenAPI document, and an older node rightly refuses a newer parameter.
+ */
+function createClients(context: GateContext, mixesVersions: boolean): WorkloadClients {
   const { cluster, members, history, random, recorder, time, signal } = context;
   // A `RequestPass` goes once through the list of requests, and tracks which of them are still pending.
   const requestPass = new RequestPass(listCallers(cluster), random);
@@ -73,6 +78,8 @@ function createClients(context: GateContext): WorkloadClients {
 
   return {
     async start() {
+      if (mixesVersions) return;
+
       // The second argument is the delay before the first burst.
       loops.startLoop(BURST_INTERVAL_MS, 0, () => sendRequests(pickOne(members, random), REQUESTS_PER_BURST));
     },
