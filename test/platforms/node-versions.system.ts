@@ -60,7 +60,12 @@ needs(LINUX).describe.each([OLDEST_NODE, CURRENT_NODE])('Node $node with npm $np
 
   it('refuses to run without the options that npm has kept', async () => {
     const output = await terminal.run('npm run chaos list --full || echo "exit $?"');
-    expect(output).toMatch(/npm kept --full for itself.*\nexit 3/);
+
+    // From version 12 on, npm itself refuses an option that it does not know.
+    const isRefusedByNpm = Number.parseInt(release.npm, 10) >= 12;
+    expect(output).toMatch(
+      isRefusedByNpm ? /Unknown cli flag.*--full.*\nexit 1/s : /npm kept --full for itself.*\nexit 3/,
+    );
   });
 
   it('plays the tour of the demo', async () => {
