@@ -83,7 +83,7 @@ describe('in a shared project', () => {
     const lab = await shop.start();
     last = lab;
     await expect((await lab.link('api', 'db').loseResponse({ match: 'drop table' })).heal()).rejects.toThrow(
-      /0 times.*drop table.*requests began with .*insert/s,
+      /0 times.*drop table.*observed requests were like .*INSERT/s,
     );
   });
 });
