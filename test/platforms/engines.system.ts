@@ -69,7 +69,7 @@ describe.each(ENVIRONMENTS)('$kind', ({ kind, connection, unsupported }) => {
       const output = await machine.terminal.run(`${SWEEP} || echo "exit code $?"`);
 
       expect(output).toMatch(
-        /^Duplicate item: .*\[api → db: insert into orders\]\.\n {2}Reproduced in 2 of 2 runs/m,
+        /^Duplicate item: .*\[api → db: INSERT INTO orders\]\.\n {2}Reproduced in 2 of 2 runs/m,
       );
       expect(output).not.toMatch(/\d+ unsupported/);
       expect(output).toMatch(/^exit code 1$/m);
@@ -191,8 +191,10 @@ async function runDoctor(terminal: Terminal): Promise<ReadonlyMap<string, Diagno
 }
 
 function expectOnlyUnsupported(checks: ReadonlyMap<string, Diagnosis>, unsupported: readonly string[]): void {
-  const actual = BUILT_IN_FAULTS.map(({ name }) => [name, checks.get(name)?.detail]);
-  const expected = BUILT_IN_FAULTS.map(({ name }) => [
+  // The fault `start-up` cannot be tried on the doctor's project, which is already running.
+  const triedFaults = BUILT_IN_FAULTS.filter(({ name }) => name !== 'start-up');
+  const actual = triedFaults.map(({ name }) => [name, checks.get(name)?.detail]);
+  const expected = triedFaults.map(({ name }) => [
     name,
     unsupported.includes(name) ? expect.stringMatching(/^unsupported: .+; .+/) : 'supported',
   ]);
