@@ -36,6 +36,8 @@ export interface RunReevaluation {
   readonly checks: readonly CheckerResult[];
   /** One message for each difference from the recorded results. The list is empty if everything matches. */
   readonly differences: readonly string[];
+  /** The kinds of fault that the shipped scenario injects where they are supported, and that this run has left out. */
+  readonly omittedFaultKinds: readonly string[];
 }
 
 /** The event at the start of a history, which identifies the run and lists its claims. */
@@ -97,9 +99,12 @@ export async function reevaluateRun(
   });
 
   const differences = [...compareWithHistory(history, results), ...checkNames(results)];
+  let omittedFaultKinds: readonly string[] = [];
   if (target !== null && shippedScenario !== undefined) {
     const shipped = { target, scenario: shippedScenario };
-    differences.push(...compareWithShippedSteps(directory, { ...results, verdict }, history, shipped));
+    const comparison = compareWithShippedSteps(directory, { ...results, verdict }, history, shipped);
+    differences.push(...comparison.differences);
+    omittedFaultKinds = comparison.omittedFaultKinds;
   }
   differences.push(...compareProperties(getProperties(history.runHeaders[0]), results, shippedScenario));
 
@@ -127,7 +132,7 @@ export async function reevaluateRun(
 
   differences.push(...compareSummaryPages(directory, history.summaryPages));
 
-  return { results, checks, differences };
+  return { results, checks, differences, omittedFaultKinds };
 }
 
 /**

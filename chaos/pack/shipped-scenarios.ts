@@ -12,7 +12,7 @@ import type { RunOptions } from '../core/run/run.ts';
 import { readRunPlan } from '../core/run/run-directory.ts';
 import type { InferOp } from '../core/history/op.ts';
 import type { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
-import type { ScheduledFault } from '../core/nemesis/schedule.ts';
+import type { Schedule, ScheduledFault } from '../core/nemesis/schedule.ts';
 import { combineAsChapters } from '../core/scenario/chapters.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import type { Target } from '../core/target.ts';
@@ -67,31 +67,36 @@ interface StepEvents {
   readonly chapterEvents: readonly InferOp<typeof LAB_EVENTS.chapter>[];
 }
 
+interface StepComparison {
+  /** One English message for each difference. */
+  readonly differences: readonly string[];
+  /** The kinds of fault that the scenario injects only where they are supported, and that this run has left out. */
+  readonly omittedFaultKinds: readonly string[];
+}
+
 /**
  * Checks that a passing run has executed the steps of the shipped scenario. Other runs are not checked, because a
  * failed run may have been shrunk, which removes the steps that are not needed to reproduce the failure.
- *
- * @returns One English message for each difference.
  */
 export function compareWithShippedSteps(
   directory: string,
   results: RunResults,
   { faultEvents, chapterEvents }: StepEvents,
   { target, scenario }: Pick<RunOptions, 'target' | 'scenario'>,
-): readonly string[] {
+): StepComparison {
   const { scenario: scenarioName, verdict, seed, rounds, nodes } = results;
   // The steps of a random scenario depend on the machine, and those of a scenario with variables on the user's input.
   const hasUnpredictableSteps = scenario.isRandom === true || scenario.applyVariables !== undefined;
-  if (hasUnpredictableSteps || verdict !== 'pass') return [];
+  if (hasUnpredictableSteps || verdict !== 'pass') return { differences: [], omittedFaultKinds: [] };
 
-  // The last two options matter only for random scenarios, which were excluded above.
-  const expectedSchedule = scenario.createSchedule({
-    layout: target.createLayout(nodes.length),
-    seed,
-    rounds,
-    durationMs: null,
-    findUnsupportedReason: () => null,
-  });
+  // A duration matters only for random scenarios, which were excluded above.
+  const planOptions = { layout: target.createLayout(nodes.length), seed, rounds, durationMs: null };
+  const recordedSchedule = readRunPlan(directory).schedule;
+  const { expectedSchedule, omittedFaultKinds } = planExpectedSchedule(
+    scenario,
+    planOptions,
+    recordedSchedule,
+  );
 
   const recordedChapters = chapterEvents.map((event) => event.value);
   const recordedClaims = recordedChapters.map((chapter) => chapter.claims);
@@ -106,7 +111,7 @@ export function compareWithShippedSteps(
   const hasAllFaults = expectedFaults.every((fault) => wasInjectedAsScheduled(fault, faultEvents));
 
   // A run with zero rounds would match an empty schedule, without having tested anything.
-  const hasExpectedSchedule = rounds > 0 && isEqualAsJson(readRunPlan(directory).schedule, expectedSchedule);
+  const hasExpectedSchedule = rounds > 0 && isEqualAsJson(recordedSchedule, expectedSchedule);
 
   const differences: string[] = [];
   if (!hasExpectedSchedule)
@@ -115,7 +120,34 @@ export function compareWithShippedSteps(
     differences.push('the scenarios within the run have different checks than the built-in scenarios');
   if (!hasAllFaults)
     differences.push(`the run's history lacks faults of the built-in scenario ${scenarioName}`);
-  return differences;
+  return { differences, omittedFaultKinds };
+}
+
+/**
+ * Plans the scenario again. A scenario may plan around the faults that a cluster does not support, and the verifier
+ * cannot know what the author's cluster supported. If the complete plan differs from the recorded plan, the kinds of
+ * fault that the record lacks therefore count as unsupported, and are returned so that they can be reported.
+ */
+function planExpectedSchedule(
+  scenario: Scenario,
+  options: Omit<Parameters<Scenario['createSchedule']>[0], 'findUnsupportedReason'>,
+  recordedSchedule: Schedule | null,
+): { readonly expectedSchedule: Schedule; readonly omittedFaultKinds: readonly string[] } {
+  const completeSchedule = scenario.createSchedule({ ...options, findUnsupportedReason: () => null });
+  if (recordedSchedule === null || isEqualAsJson(recordedSchedule, completeSchedule))
+    return { expectedSchedule: completeSchedule, omittedFaultKinds: [] };
+
+  const recordedKinds = recordedSchedule.steps.flatMap((step) => (step.do === 'fault' ? step.spec.kind : []));
+  const omittedKinds = new Set<string>();
+  const expectedSchedule = scenario.createSchedule({
+    ...options,
+    findUnsupportedReason: ({ kind }) => {
+      if (recordedKinds.includes(kind)) return null;
+      omittedKinds.add(kind);
+      return 'the run has no such fault';
+    },
+  });
+  return { expectedSchedule, omittedFaultKinds: [...omittedKinds].toSorted() };
 }
 
 /** Returns whether two values are equal after a round trip through JSON, which drops undefined properties. */

@@ -92,6 +92,14 @@ function listCoverageWarnings(pack: VerifiedPack, target: Target | null): readon
       `PARTIAL: ${missingScenarios.length} of the gate's scenarios are missing: ${missingScenarios.join(', ')}`,
     );
 
+  for (const { results, omittedFaultKinds } of pack.runs) {
+    if (omittedFaultKinds.length === 0) continue;
+    warnings.push(
+      `PARTIAL: ${results.scenario} has left out these faults, as it does on a cluster that does not support them: ` +
+        omittedFaultKinds.join(', '),
+    );
+  }
+
   const wasComparedWithGate = pack.runs.every(({ results }) => belongsToFixedGate(results, target));
   if (!wasComparedWithGate) warnings.push(NOT_COMPARED_WARNING);
 

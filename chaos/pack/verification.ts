@@ -193,7 +193,8 @@ async function evaluateGate(
   const requiredScenarios = listGateEntries(target, gate.backend).map(({ scenario }) => scenario.name);
   const missingScenarios = requiredScenarios.filter((name) => !packedScenarios.includes(name));
   // The declared scope alone is not trusted: the pack must really contain all required scenarios.
-  const isWholeGate = missingScenarios.length === 0 && scope !== 'quick';
+  const hasAllFaults = runs.every(({ omittedFaultKinds }) => omittedFaultKinds.length === 0);
+  const isWholeGate = missingScenarios.length === 0 && hasAllFaults && scope !== 'quick';
   return { runs, missing: missingScenarios, isWholeGate, scope };
 }
 
