@@ -144,7 +144,7 @@ run_with_evidence() {
   signer=$(npm run --silent chaos -- pack latest --key "$key" --out "$pack" | tail -n 1)
 
   npm run --silent chaos -- verify "$pack" --trust "$signer" || verify_status=$?
-  # Code 2 means that a run ended early, such as an unsupported one. The lab's own code has already checked that.
+  # Code 2 means that a run ended early or left out unsupported faults. The lab's own code has already checked that.
   if [ "$verify_status" -ne 0 ] && [ "$verify_status" -ne 2 ]; then return "$verify_status"; fi
   return "$lab_status"
 }

@@ -171,7 +171,7 @@ const OPTIONS = {
   ).default('registers'),
   wholeGate: new Option(
     '--whole-gate',
-    'exit with code 2 unless the pack contains every scenario of the gate',
+    'exit with code 2 unless the pack contains every scenario and fault of the gate',
   ),
   force: new Option('--force', 'also remove the resources of runs that are still in progress'),
 };

@@ -15,7 +15,7 @@ import { UsageError } from '../core/util/usage-error.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { toSafeLine } from '../report/text.ts';
 import { findRun, readRunOrGate } from '../core/run/run-directory.ts';
-import { listUnevaluatedScenarios } from './reevaluation.ts';
+import { hasOmittedFaults, listUnevaluatedScenarios } from './reevaluation.ts';
 import { loadOrCreateSigningKey } from './key.ts';
 import { PackRefusedError } from './pack-reader.ts';
 import { renderVerificationReport } from './verification-report.ts';
@@ -101,8 +101,8 @@ export async function runVerifyCommand(options: VerifyOptions, target: Target | 
     const lacksRequiredScenarios = needsWholeGate && !verifiedPack.isWholeGate;
     if (lacksRequiredScenarios)
       console.log(
-        'NOT THE WHOLE GATE: the pack is not known to contain every required scenario, so its author may have ' +
-          'left out runs that failed. Request a pack of the full gate.',
+        'NOT THE WHOLE GATE: the pack is not known to contain every required scenario and fault, so its author ' +
+          'may have left out what failed. Request a pack of the full gate.',
       );
 
     // A run that appears to have ended early may be a failed run whose history the pack's author has truncated. The
@@ -110,7 +110,9 @@ export async function runVerifyCommand(options: VerifyOptions, target: Target | 
     const hasUnevaluatedScenarios = verifiedPack.runs.some(
       ({ results }) => listUnevaluatedScenarios(results).length > 0,
     );
-    const isConclusive = isSignerTrusted && !lacksRequiredScenarios && !hasUnevaluatedScenarios;
+    // Likewise, a fault that appears to have been unsupported may be one that the author has removed to get a pass.
+    const isComplete = !hasUnevaluatedScenarios && !verifiedPack.runs.some(hasOmittedFaults);
+    const isConclusive = isSignerTrusted && !lacksRequiredScenarios && isComplete;
     return isConclusive ? EXIT_CODES.pass : EXIT_CODES.inconclusive;
   } catch (error) {
     if (!(error instanceof PackRefusedError)) throw error;

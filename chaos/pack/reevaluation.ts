@@ -146,6 +146,11 @@ export function listUnevaluatedScenarios(results: RunResults): readonly string[]
   return skippedScenarios.map(({ name }) => name);
 }
 
+/** Returns whether the run lacks faults that its shipped scenario injects on a cluster that supports them. */
+export function hasOmittedFaults(run: RunReevaluation): boolean {
+  return run.omittedFaultKinds.length > 0;
+}
+
 /**
  * Returns whether the run was interrupted or aborted. Such a run cannot be verified, because only the person who ran it
  * knows why it ended and whether its history is complete.

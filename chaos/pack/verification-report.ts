@@ -9,7 +9,7 @@
 import type { RunResults } from '../core/run/results.ts';
 import { toSafeLine, renderTextTable } from '../report/text.ts';
 import type { Target } from '../core/target.ts';
-import { listUnevaluatedScenarios } from './reevaluation.ts';
+import { hasOmittedFaults, listUnevaluatedScenarios } from './reevaluation.ts';
 import { belongsToFixedGate, findShippedScenario } from './shipped-scenarios.ts';
 import type { VerifiedPack } from './verification.ts';
 
@@ -49,19 +49,21 @@ function describePack(pack: VerifiedPack, isSignerTrusted: boolean): readonly st
     `signed by ${pack.signer}${isSignerTrusted ? ', the trusted key' : ''}`,
   ];
   // The scope is null if the pack contains a single run.
-  if (pack.scope !== null) lines.push(`gate: ${describeScope(pack.scope, pack.missing)}`);
+  if (pack.scope !== null) lines.push(`gate: ${describeScope(pack.scope, pack)}`);
   return lines.map(toSafeLine);
 }
 
 /** Describes how much of the gate the pack covers. */
 function describeScope(
   scope: NonNullable<VerifiedPack['scope']>,
-  missingScenarios: readonly string[],
+  { missing: missingScenarios, runs }: VerifiedPack,
 ): string {
   if (scope === 'quick') return 'quick, which is only a part of the whole gate';
   if (scope === 'unrecorded')
     return 'an older version of the lab made this pack, and did not record whether the gate was quick or full';
-  return missingScenarios.length === 0 ? 'full' : 'started as full, but this pack has only a part of it';
+
+  const isComplete = missingScenarios.length === 0 && !runs.some(hasOmittedFaults);
+  return isComplete ? 'full' : 'started as full, but this pack has only a part of it';
 }
 
 function renderRunTable(runs: VerifiedPack['runs'], target: Target | null): readonly string[] {
@@ -82,7 +84,7 @@ function renderRunTable(runs: VerifiedPack['runs'], target: Target | null): read
   return renderTextTable(['checked again', 'verdict', 'claims', 'calls ok', ''], rows);
 }
 
-/** Warns if the pack lacks scenarios of the verifier's gate, or if it could not be compared with that gate at all. */
+/** Warns if the pack lacks scenarios or faults of the verifier's gate, or if it was not compared with that gate. */
 function listCoverageWarnings(pack: VerifiedPack, target: Target | null): readonly string[] {
   const warnings: string[] = [];
 
@@ -92,11 +94,10 @@ function listCoverageWarnings(pack: VerifiedPack, target: Target | null): readon
       `PARTIAL: ${missingScenarios.length} of the gate's scenarios are missing: ${missingScenarios.join(', ')}`,
     );
 
-  for (const { results, omittedFaultKinds } of pack.runs) {
-    if (omittedFaultKinds.length === 0) continue;
+  for (const { results, omittedFaultKinds } of pack.runs.filter(hasOmittedFaults)) {
     warnings.push(
-      `PARTIAL: ${results.scenario} has left out these faults, as it does on a cluster that does not support them: ` +
-        omittedFaultKinds.join(', '),
+      `PARTIAL: ${results.scenario} ran without these faults: ${omittedFaultKinds.join(', ')}. Either the cluster ` +
+        "did not support them, or the pack's author has removed them. Repeat this run yourself, on containers.",
     );
   }
 

@@ -20,7 +20,7 @@ import { RUN_FILES, readGate } from '../core/run/run-directory.ts';
 import { applyKnownFailures, computeGateVerdict } from '../core/run/verdict.ts';
 import { listGateEntries } from '../core/target.ts';
 import type { Target } from '../core/target.ts';
-import { reevaluateRun } from './reevaluation.ts';
+import { hasOmittedFaults, reevaluateRun } from './reevaluation.ts';
 import type { RunReevaluation } from './reevaluation.ts';
 import { belongsToFixedGate, findShippedScenario } from './shipped-scenarios.ts';
 import type { Manifest } from './manifest.ts';
@@ -44,7 +44,10 @@ export interface VerifiedPack extends OpenedPack {
    * The list is empty for any other pack.
    */
   readonly missing: readonly string[];
-  /** Whether the pack contains all scenarios of a fixed gate. It is false for a single run and for other gates. */
+  /**
+   * Whether the pack contains all scenarios of a fixed gate, with all their faults. It is false for a single run and for
+   * other gates.
+   */
   readonly isWholeGate: boolean;
   /**
    * Whether the pack declares itself as the `quick` or the `full` gate. The value is `unrecorded` if an older version
@@ -192,9 +195,8 @@ async function evaluateGate(
   const packedScenarios = countedRuns.flatMap(listRunScenarios).map(({ name }) => name);
   const requiredScenarios = listGateEntries(target, gate.backend).map(({ scenario }) => scenario.name);
   const missingScenarios = requiredScenarios.filter((name) => !packedScenarios.includes(name));
-  // The declared scope alone is not trusted: the pack must really contain all required scenarios.
-  const hasAllFaults = runs.every(({ omittedFaultKinds }) => omittedFaultKinds.length === 0);
-  const isWholeGate = missingScenarios.length === 0 && hasAllFaults && scope !== 'quick';
+  // The declared scope alone is not trusted: the pack must really contain all required scenarios and their faults.
+  const isWholeGate = missingScenarios.length === 0 && !runs.some(hasOmittedFaults) && scope !== 'quick';
   return { runs, missing: missingScenarios, isWholeGate, scope };
 }
 

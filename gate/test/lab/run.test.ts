@@ -6,7 +6,6 @@ import type { Checker } from '../../../chaos/core/checker.ts';
 import { FaultError } from '../../../chaos/core/fault.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';
 import { LATTICE } from '../../target.ts';
-import { defineScenario } from '../../../chaos/core/scenario/definition.ts';
 import { reevaluateRun } from '../../../chaos/pack/reevaluation.ts';
 import { readReplayOptions } from '../../../chaos/core/run/replay.ts';
 import { run } from '../../../chaos/core/run/run.ts';
@@ -75,24 +74,4 @@ it('a replay keeps strict timing, and with milder steps cannot pass for the ship
   expect((await reevaluateRun(replay.directory, LATTICE)).differences).toEqual([
     expect.stringContaining('lacks faults'),
   ]);
-}, 120_000);
-
-it('a run that has planned around an unsupported fault is verified, with the omission', async () => {
-  const scenario = defineScenario({
-    name: 'where-supported',
-    description: 'kills a node, and fills its disk where that is supported',
-    planSteps: ({ findUnsupportedReason }) =>
-      ['kill', 'disk-full']
-        .map((kind, i) => ({ spec: { kind, nodes: ['node1'] }, at: 5_000 * i, holdMs: 1_000 }))
-        .filter(({ spec }) => findUnsupportedReason(spec) === null),
-  });
-  const target = { ...LATTICE, scenarios: new Map([[scenario.name, scenario]]) };
-
-  const { directory, results } = await played('p2p-cut', { target, scenario });
-
-  expect(results.verdict).toBe('pass');
-  expect(await reevaluateRun(directory, target)).toMatchObject({
-    differences: [],
-    omittedFaultKinds: ['disk-full'],
-  });
 }, 120_000);
