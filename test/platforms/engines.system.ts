@@ -191,8 +191,8 @@ async function runDoctor(terminal: Terminal): Promise<ReadonlyMap<string, Diagno
 }
 
 function expectOnlyUnsupported(checks: ReadonlyMap<string, Diagnosis>, unsupported: readonly string[]): void {
-  // The fault `start-up` cannot be tried on the doctor's project, which is already running.
-  const triedFaults = BUILT_IN_FAULTS.filter(({ name }) => name !== 'start-up');
+  // The doctor tries an example of each kind, so it skips the kinds that have no examples.
+  const triedFaults = BUILT_IN_FAULTS.filter((kind) => kind.createExamples !== undefined);
   const actual = triedFaults.map(({ name }) => [name, checks.get(name)?.detail]);
   const expected = triedFaults.map(({ name }) => [
     name,
