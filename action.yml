@@ -43,7 +43,7 @@ runs:
   steps:
     - name: fetch the results of the shards
       if: ${{ inputs.mode == 'merge' }}
-      uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
       with:
         pattern: ${{ inputs.artifact }}-shard-*
         path: ${{ runner.temp }}/chaos-shards
@@ -72,7 +72,7 @@ runs:
         exit "$code"
     - name: keep the reports
       if: ${{ !cancelled() }}
-      uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
       with:
         name: ${{ inputs.artifact }}${{ steps.lab.outputs.suffix }}
         # A job that is run again replaces its earlier results.
