@@ -54,7 +54,7 @@ it.each([
 it('only warns of a repeated POST, and not even that if the same POST is usual', () => {
   expect(evaluate('a b c x! x', 'post')).toMatchObject({
     verdict: 'pass',
-    detail: expect.stringContaining('no idempotency key'),
+    detail: expect.stringContaining('its headers have no idempotency key'),
   });
   expect(evaluate('x x x! x', 'post').detail).not.toContain('warning');
 });

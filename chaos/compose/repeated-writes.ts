@@ -129,7 +129,7 @@ function describeRepetition(
     // A POST that is often the same, such as a query or a poll, is evidently safe to repeat.
     const text =
       `${node} accepted the same "${value.name}" twice, because it was sent again after its response was lost, and ` +
-      'it has no idempotency key. Check that a repetition is harmless.';
+      'its headers have no idempotency key. Check that a repetition is harmless.';
     return doWritesDiffer ? [{ ...place, isDuplicate: false, text }] : [];
   }
 

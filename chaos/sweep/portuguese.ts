@@ -40,8 +40,8 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'Alguns ensaios não foram executados, pois a varredura para no primeiro achado. Para continuar: {command}',
   'Warning: {node} accepted the same "{request}" twice, because {reason}. Check that a repetition is harmless.':
     'Aviso: {node} aceitou o mesmo "{request}" duas vezes, pois {reason}. Verifique se a repetição é inofensiva.',
-  'it was sent again after its response was lost, and it has no idempotency key':
-    'ele foi reenviado depois que a resposta se perdeu, e não tem chave de idempotência',
+  'it was sent again after its response was lost, and its headers have no idempotency key':
+    'ele foi reenviado depois que a resposta se perdeu, e seus cabeçalhos não têm chave de idempotência',
 
   // The headlines of findings.
   'Accepted: {headline}': 'Aceito: {headline}',
