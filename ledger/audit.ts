@@ -16,7 +16,7 @@ export interface AuditSources {
   readonly heads: readonly ChainHead[];
   /**
    * Returns the stored entries of a site as lines of JSON, oldest first. An entry may occur more than once. The
-   * function is called twice for each site.
+   * function is called several times for each site.
    */
   readonly readLines: (site: string) => Iterable<string>;
   /** Verified receipts of payers. The chains must contain the entry of each receipt. */
@@ -82,7 +82,7 @@ export function auditLedger(
     const book = new Book(genesis, initialSnapshot, keepsTransferIds);
     books.push(book);
 
-    const branchFilter = new BranchFilter(signer, site, sources.readLines(site));
+    const branchFilter = new BranchFilter(signer, site, () => sources.readLines(site));
     const problem = replayChain(signer, book, sources, branchFilter, handleEntry);
     counts.abandoned += branchFilter.abandonedCount;
     if (problem !== null) violations.push(`${book.state.site}: ${problem}`);

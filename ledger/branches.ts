@@ -39,14 +39,14 @@ const MIN_ENTRY_WEIGHT = 20;
 export class BranchFilter {
   /** The recoveries that lead to the site's current chain. */
   readonly #recoveries: readonly Entry[];
-  /** The recoveries that a later recovery has ignored, because it did not know of them. */
-  readonly #replacedRecoveryHashes = new Set<string>();
+  /** The recoveries that a later recovery has ignored, and the entries that only those recoveries continue. */
+  readonly #replacedHashes: ReadonlySet<string>;
   readonly #abandonedHashes = new Set<string>();
 
-  /** @param lines All stored entries of the site, as lines of JSON. The filter searches them for recoveries. */
-  constructor(signer: LedgerSigner, site: string, lines: Iterable<string>) {
+  /** @param readLines Returns all stored entries of the site, as lines of JSON. They are searched for recoveries. */
+  constructor(signer: LedgerSigner, site: string, readLines: () => Iterable<string>) {
     const recoveriesByHash = new Map<string, Recovery>();
-    for (const line of lines) {
+    for (const line of readLines()) {
       // This cheap test avoids verifying the signature of every entry.
       if (!line.includes(RECOVERY_MARKER)) continue;
 
@@ -58,12 +58,16 @@ export class BranchFilter {
     // A recovery that has itself been replaced replaces no other, so the latest recovery is examined first.
     const latestFirst = [...recoveriesByHash.values()].toSorted((a, b) => compareRecoveries(b, a));
     const kept: Recovery[] = [];
+    const replaced: Entry[] = [];
     for (const recovery of latestFirst) {
-      if (kept.some((later) => replaces(later, recovery)))
-        this.#replacedRecoveryHashes.add(recovery.entry.hash);
+      if (kept.some((later) => replaces(later, recovery))) replaced.push(recovery.entry);
       else kept.push(recovery);
     }
     this.#recoveries = kept.map(({ entry }) => entry);
+
+    // A replaced takeover may have kept a witness's vote, in whose place the valid chain has another entry.
+    const deadEndHashes = findDeadEnds(signer, replaced, readLines);
+    this.#replacedHashes = new Set([...replaced.map(({ hash }) => hash), ...deadEndHashes]);
   }
 
   /** The number of distinct entries that `isAbandoned` has recognised so far. */
@@ -77,7 +81,7 @@ export class BranchFilter {
    */
   isAbandoned(entry: Entry): boolean {
     const isAbandoned =
-      this.#replacedRecoveryHashes.has(entry.hash) ||
+      this.#replacedHashes.has(entry.hash) ||
       this.#abandonedHashes.has(entry.previous) ||
       this.#recoveries.some((recovery) => contradicts(recovery, entry));
     if (!isAbandoned) return false;
@@ -103,7 +107,7 @@ export function* readArchivedContinuation(
   const maxEntriesPerFile = Math.ceil(signer.genesis.checkpoint_every / MIN_ENTRY_WEIGHT);
   const minFirstSequence = position.sequence - maxEntriesPerFile;
   const readLines = () => readArchivedLines(directories.filter(existsSync), site, minFirstSequence);
-  const branchFilter = new BranchFilter(signer, site, readLines());
+  const branchFilter = new BranchFilter(signer, site, readLines);
 
   let nextSequence = position.sequence;
   let previousHash = position.previous;
@@ -118,6 +122,27 @@ export function* readArchivedContinuation(
     nextSequence += 1;
     previousHash = entry.hash;
   }
+}
+
+/** Returns the hashes of the entries that a replaced recovery continues, and that no other entry continues. */
+function findDeadEnds(
+  signer: LedgerSigner,
+  replacedRecoveries: readonly Entry[],
+  readLines: () => Iterable<string>,
+): ReadonlySet<string> {
+  const deadEndHashes = new Set(replacedRecoveries.map(({ previous }) => previous));
+  if (deadEndHashes.size === 0) return deadEndHashes;
+
+  for (const line of readLines()) {
+    // This cheap test avoids verifying the signature of every entry.
+    const recovery = replacedRecoveries.find(({ previous }) => line.includes(previous));
+    if (recovery === undefined) continue;
+
+    const entry = signer.verifyEntry(tryParseJson(line), recovery.site);
+    const isReplaced = replacedRecoveries.some(({ hash }) => hash === entry?.hash);
+    if (entry !== null && !isReplaced) deadEndHashes.delete(entry.previous);
+  }
+  return deadEndHashes;
 }
 
 /** Returns whether the entry stands in the place of a recovery, or of the entry that the recovery follows. */

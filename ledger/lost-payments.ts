@@ -132,7 +132,7 @@ async function readChainEnd(
 ): Promise<ChainEnd> {
   const wantedHashes = new Set(receipts.map(({ hash }) => hash));
   const wantedIds = new Set(receipts.map(({ decision }) => decision.id));
-  const branchFilter = new BranchFilter(signer, head.site, readLines());
+  const branchFilter = new BranchFilter(signer, head.site, readLines);
   let chainEnd: ChainEnd | undefined;
 
   for (const line of readLines()) {

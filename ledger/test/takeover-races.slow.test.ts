@@ -373,6 +373,24 @@ describe('a command that ends early', () => {
   }
 });
 
+describe('a repeated command whose kept vote has a rival with a checkpoint', () => {
+  const killAtCheckpoint = () => atStep('stores its checkpoint', (command) => command.kill());
+
+  itInVirtualTime('passes the audit', async () => {
+    const { ledger, north, south, takeOver } = await startWithReplacedVote();
+    await payUntilCheckpoint(ledger, north);
+    await takeOver({ beforeWrite: killAtCheckpoint() });
+    ledger.lattice.heal();
+    await waitForStatus(north, 'fenced');
+
+    const successor = await takeOver();
+
+    expect(await successor.pay(1)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
+  });
+
+});
+
 describe('a process that has not read of a new account', () => {
   itInVirtualTime('does not call a transfer invalid that another process has settled', async () => {
     const { ledger, north } = await startTwoSites();
@@ -634,16 +652,17 @@ async function startTwoSites(
  * Starts both sites, and cuts the north off. Only the shared witness has voted for a payment of 77 centavos to caio.
  * The north's new process does not know that vote, and will decide another entry in its place.
  */
-async function startWithReplacedVote() {
+async function startWithReplacedVote({ amount = 77, entriesPerCheckpoint = 3 } = {}) {
   let reachesOwnNodes = true;
-  const twoSites = await startTwoSites(({ isVote, node }) =>
-    isVote && !reachesOwnNodes && LOST_NODES.includes(node) ? NEVER : undefined,
+  const twoSites = await startTwoSites(
+    ({ isVote, node }) => (isVote && !reachesOwnNodes && LOST_NODES.includes(node) ? NEVER : undefined),
+    entriesPerCheckpoint,
   );
   const { ledger, north } = twoSites;
 
   reachesOwnNodes = false;
-  void north.pay(77, { to: 'caio' });
-  await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('caio'));
+  void north.pay(amount, { to: 'caio' });
+  await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toMatch(/caio|request/));
   north.kill();
   cutOffNorth(ledger);
   return { ...twoSites, north: await startServing(ledger, { site: 'north', nodes: NORTH_NODES }) };
