@@ -20,7 +20,7 @@ import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
 import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from './chain-store.ts';
 import type { RetainedEntry, DecisionLocation } from './core/book.ts';
-import type { Entry } from './core/schema.ts';
+import { findRecoveryOrder, type Entry } from './core/schema.ts';
 import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput, type SiteStatus } from './core/site.ts';
 import { getQuorumSize, type SiteState } from './core/state.ts';
 import type { ConfigDirectory } from './config-directory.ts';
@@ -41,6 +41,8 @@ export interface ServiceOptions {
   readonly archiveDirectory: string;
   /** Copies of the archive of a lost site. They are only read, and only to prepare a recovery. */
   readonly survivingArchives?: readonly string[];
+  /** Whether the process only looks at the chains. It then also follows a takeover that has no checkpoint yet. */
+  readonly isObserver?: boolean;
 }
 
 interface ServiceEvents {
@@ -91,6 +93,7 @@ export class Service {
   /** Every waiting request adds a listener, so the number of listeners is unlimited. */
   readonly events = new EventEmitter<ServiceEvents>().setMaxListeners(0);
   readonly #dependencies: ServiceDependencies;
+  readonly #isObserver: boolean;
   readonly #chainStore: ChainStore;
   readonly #archiveImporter: ArchiveImporter;
   readonly #archiver: Archiver;
@@ -119,6 +122,7 @@ export class Service {
   constructor(dependencies: ServiceDependencies, options: ServiceOptions) {
     const { signer, nodes, directory, logger } = dependencies;
     this.#dependencies = dependencies;
+    this.#isObserver = options.isObserver ?? false;
     this.signer = signer;
     this.#chainStore = new ChainStore(signer, nodes, options.site);
     this.#archiveImporter = new ArchiveImporter({ signer, nodes, chainStore: this.#chainStore, logger }, [
@@ -415,7 +419,12 @@ export class Service {
       shouldSkip: isAlreadyApplied,
       siteKey: keyBefore,
     });
-    this.#step({ type: 'read', site, entries: page.entries });
+
+    // Until a takeover has stored its checkpoint, a repetition may replace its recovery, and a vote that it has kept.
+    // The recovery lifts the other sites' fences, so those sites learn of it only from that checkpoint.
+    const awaitsCheckpoint = site !== this.site.name && !this.#isObserver;
+    const entries = awaitsCheckpoint ? page.entries.filter((entry) => !isTakeoverEntry(entry)) : page.entries;
+    this.#step({ type: 'read', site, entries });
 
     // Missing entries may have been moved to the archive, in which case a checkpoint replaces them.
     const state = getState();
@@ -611,6 +620,11 @@ export class Service {
 /** Starts the task at most once in each interval. A run that takes longer than the interval delays the next run. */
 async function repeatForever(intervalMs: number, task: () => unknown): Promise<never> {
   while (true) await Promise.all([task(), sleep(intervalMs)]);
+}
+
+/** Only the recovery of a takeover names the epoch that it continues. */
+function isTakeoverEntry(entry: Entry): boolean {
+  return findRecoveryOrder(entry)?.after_epoch !== undefined;
 }
 
 function chooseLogLevel({ status }: SiteStatus, site: Site) {

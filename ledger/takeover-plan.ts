@@ -186,7 +186,7 @@ async function readSiteStates(
 ): Promise<readonly SiteState[]> {
   const observer = new Service(
     { signer, nodes, directory: siteDirectory, logger },
-    { site: OBSERVER_NAME, archiveDirectory: siteDirectory.archivePath },
+    { site: OBSERVER_NAME, archiveDirectory: siteDirectory.archivePath, isObserver: true },
   );
   await observer.readAllChains();
   return Array.from(observer.site.books.values(), ({ state }) => state);

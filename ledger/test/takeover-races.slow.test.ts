@@ -301,7 +301,8 @@ describe('a command that ends early', () => {
       command.kill();
     };
     await takeOver({ beforeWrite });
-    expect(south.getState('north')).toMatchObject({ epoch: 1, head: { sequence: 5 } });
+    expect(listStoredSequences(ledger, 'n3')).toContain(5);
+    expect(south.getState('north').epoch).toBe(0);
 
     ledger.lattice.heal();
     const successor = await takeOver();
@@ -386,6 +387,47 @@ describe('a repeated command whose kept vote has a rival with a checkpoint', () 
     const successor = await takeOver();
 
     expect(await successor.pay(1)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
+  });
+
+  itInVirtualTime('is completed if the vote requests money from the other site', async () => {
+    const { ledger, north, south, takeOver } = await startWithReplacedVote({ amount: 1_500 });
+    await payUntilCheckpoint(ledger, north);
+    await takeOver({ beforeWrite: killAtCheckpoint() });
+    await sleep(3_000);
+    ledger.lattice.heal();
+    await waitForStatus(north, 'fenced');
+
+    const successor = await takeOver();
+
+    expect(await successor.pay(1_500)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
+  });
+
+  itInVirtualTime('creates no money if the vote grants more than its rival', async () => {
+    let isStalled = false;
+    const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
+      isVote && isStalled && LOST_NODES.includes(node) ? NEVER : undefined,
+    );
+    const secondNorth = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
+    await payCentavos(north, 3);
+    isStalled = true;
+    void south.pay(1_200);
+    await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /north.*register/))).toContain('grant'));
+    north.kill();
+    cutOffNorth(ledger);
+    expect(await secondNorth.pay(600)).toBe('settled');
+    await payUntilCheckpoint(ledger, secondNorth);
+
+    await takeOver({ beforeWrite: killAtCheckpoint() });
+    await sleep(3_000);
+    ledger.lattice.heal();
+    await waitForStatus(secondNorth, 'fenced');
+    const successor = await takeOver();
+
+    await waitFor(() => expect(south.getState('north')).toEqual(successor.getState()));
+    const accounts = computeAccounts([successor.getBook(), south.getBook()]);
+    expect(sum(accounts.map(({ balance }) => balance))).toBe(2_000);
     await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
   });
 
