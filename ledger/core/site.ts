@@ -761,7 +761,11 @@ export class Site {
    */
   #findUnfinishedEntry({ head }: SiteState): Entry | null {
     const acceptedEntry = this.proposer.newestAcceptedEntry;
-    return acceptedEntry?.sequence === head.sequence + 1 ? acceptedEntry : null;
+    if (acceptedEntry?.sequence !== head.sequence + 1) return null;
+
+    // A repeated takeover may have left the branch on which its first attempt has proposed a recovery.
+    const isReplacedRecovery = isRecoveryEntry(acceptedEntry) && acceptedEntry.previous !== head.hash;
+    return isReplacedRecovery ? null : acceptedEntry;
   }
 
   /** Takes a ballot for the pending work, unless the process should leave that work to a rival for now. */

@@ -431,6 +431,19 @@ describe('a repeated command whose kept vote has a rival with a checkpoint', () 
     await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
   });
 
+  itInVirtualTime('is completed if the rival is the last entry of that checkpoint', async () => {
+    const { ledger, north, south, takeOver } = await startWithReplacedVote({ entriesPerCheckpoint: 5 });
+    await payCentavos(north, 1);
+    await waitFor(() => expect(listCheckpointNames(ledger, 'n1')).toHaveLength(1));
+    await takeOver({ beforeWrite: killAtCheckpoint() });
+    ledger.lattice.heal();
+    await waitForStatus(north, 'fenced');
+
+    const successor = await takeOver();
+
+    expect(await successor.pay(1)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
+  });
 });
 
 describe('a process that has not read of a new account', () => {
