@@ -293,7 +293,7 @@ async function catchUpIfAccountIsUnknown(service: Service, transfers: readonly T
   const accountNames = new Set(transfers.flatMap(({ from, to }) => [from, to]));
   if ([...accountNames].every((name) => hasAccount(service.site, name))) return;
 
-  const hasCaughtUp = await service.catchUp(getQuorumSize(state.witnesses.length));
+  const hasCaughtUp = await service.catchUp(state.witnesses);
   if (!hasCaughtUp)
     throw new Problem(
       'paused',

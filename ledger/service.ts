@@ -197,20 +197,19 @@ export class Service {
   /**
    * Reads the chains of all sites, without waiting for slow nodes.
    *
-   * @returns True as soon as this many nodes have been read to their end, or false if too many nodes fail.
+   * @returns True as soon as a majority of the witnesses has been read to the end, or false if too many fail.
    */
-  catchUp(nodeCount: number): Promise<boolean> {
+  catchUp(witnesses: readonly string[]): Promise<boolean> {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     let readCount = 0;
-    const readNode = async (client: LatticeClient): Promise<void> => {
+    const readWitness = async (witness: string): Promise<void> => {
+      const client = await this.#dependencies.nodes.resolveClient(witness);
       for (const site of this.site.books.keys()) await this.#readToEnd(client, site);
       readCount += 1;
-      if (readCount >= nodeCount) resolve(true);
+      if (readCount >= getQuorumSize(witnesses.length)) resolve(true);
     };
 
-    const reads = this.#dependencies.nodes.clients.map((client) =>
-      readNode(client).catch(this.#handleLatticeError),
-    );
+    const reads = witnesses.map((witness) => readWitness(witness).catch(this.#handleLatticeError));
     Promise.all(reads).then(() => resolve(false), reject);
     return promise;
   }

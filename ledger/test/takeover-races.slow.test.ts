@@ -447,6 +447,18 @@ describe('a repeated command whose kept vote has a rival with a checkpoint', () 
 });
 
 describe('a process that has not read of a new account', () => {
+  itInVirtualTime('does not rely on nodes that are no witnesses of its site', async () => {
+    const { ledger, north } = await startTwoSites();
+    const lagging = await startServing(ledger, { site: 'north', nodes: ['n6', 'n7', ...NORTH_NODES] });
+    ledger.lattice.partition([...NORTH_NODES, 'n3', 'n4'], SPARE_NODES);
+    await ledger.order(north, { type: 'open-accounts', names: ['dora'] });
+    const id = `north.${Math.ceil(Date.now() / 1_000) + 30}.rent`;
+    const transfer = { id, from: 'ana', to: 'dora', amount: 1 };
+    expect(await north.sendTransfer(transfer)).toBe('settled');
+
+    expect(await lagging.sendTransfer(transfer)).toBe('paused');
+  });
+
   itInVirtualTime('does not call a transfer invalid that another process has settled', async () => {
     const { ledger, north } = await startTwoSites();
     const lagging = await startServing(ledger, { site: 'north', nodes: ['n6', ...NORTH_NODES] });
