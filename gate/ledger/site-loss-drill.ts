@@ -183,9 +183,10 @@ export class SiteLossDrill {
     const reversedIds = [...output.matchAll(REVERSED_PAYMENT_PATTERN)].map(([, id = '']) => id);
     this.#record({ step: 'listed', lostPayments, reversedIds });
 
-    const lostIds = new Set(lostPayments.map(({ id }) => id));
+    // The new site may have settled the id of a lost payment with another amount.
+    const lostAmountsById = new Map(lostPayments.map(({ id, amount }) => [id, amount]));
     const lostReceipts = receipts.filter(
-      ({ transfer, outcome }) => outcome === 'settled' && lostIds.has(transfer.id),
+      ({ transfer, outcome }) => outcome === 'settled' && lostAmountsById.get(transfer.id) === transfer.amount,
     );
     // A payer who has repeated a transfer has several receipts for it.
     this.#lostReceipts = [...new Map(lostReceipts.map((kept) => [kept.transfer.id, kept])).values()];
