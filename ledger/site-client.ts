@@ -9,6 +9,8 @@ import { Fence, type SignedOrder } from './core/schema.ts';
 /** The part of the response to `GET /sites` that describes one site. */
 const SiteDescription = z.object({
   name: z.string(),
+  /** The hash of the site's last entry that the process has read. */
+  hash: z.string(),
   /** The number of orders that the site has carried out. */
   orders: z.int(),
   /** This number grows with each recovery of the site. Release 2.0 does not send it. */
@@ -31,7 +33,10 @@ const SitesResponse = z.object({
 
 /** What a process reports about its own site. */
 export type SiteReport = z.infer<typeof SiteDescription> &
-  Pick<z.infer<typeof SitesResponse>, 'ledger' | 'status' | 'reason'>;
+  Pick<z.infer<typeof SitesResponse>, 'ledger' | 'status' | 'reason'> & {
+    /** The hash of the last entry that the process has read of each site. */
+    readonly headHashes: readonly string[];
+  };
 
 export interface SiteClientOptions {
   /** The base URL of the process. */
@@ -64,7 +69,8 @@ export class SiteClient {
     if (response === undefined || ownSite === undefined) return null;
 
     const { ledger, status, reason } = response;
-    return { ...ownSite, ledger, status, reason };
+    const headHashes = response.sites.map(({ hash }) => hash);
+    return { ...ownSite, ledger, status, reason, headHashes };
   }
 
   /** Returns true if the site has carried out the order, and false if that is unknown. */

@@ -155,7 +155,7 @@ export class Takeover {
     }
 
     await service.importArchives();
-    const obstacle = (await this.#findMissingEntries(state)) ?? this.#findMissingExchanges(plan, state);
+    const obstacle = (await this.#findMissingEntries(plan, state)) ?? this.#findMissingExchanges(plan, state);
     if (obstacle !== null) return obstacle;
 
     const { signer, operatorKey } = this.#dependencies;
@@ -207,7 +207,7 @@ export class Takeover {
   }
 
   /** Returns why the chain must not continue after this state yet, or null if no source has a later entry. */
-  async #findMissingEntries(state: SiteState): Promise<string | null> {
+  async #findMissingEntries(plan: NeededTakeover, state: SiteState): Promise<string | null> {
     const { site, head } = state;
     const chainProblem = this.service.site.chainProblems.get(site);
     if (chainProblem !== undefined) return chainProblem;
@@ -233,6 +233,12 @@ export class Takeover {
 
     const unpublishedEntry = await this.#chainStore.findUnpublishedEntry(state);
     if (unpublishedEntry === null) return null;
+
+    // The other sites use only published entries. If one of those is missing, it may be a rival of the vote, whose
+    // exchanges have the same numbers but other amounts.
+    const wasPublished = plan.otherSites.some(({ report }) => report.headHashes.includes(unpublishedEntry.hash));
+    const missingExchanges = wasPublished ? null : this.#findMissingExchanges(plan, state);
+    if (missingExchanges !== null) return missingExchanges;
 
     await this.#chainStore.publishArchived([unpublishedEntry], getQuorumSize(this.#nodes.clients.length));
     return `entry ${unpublishedEntry.sequence} was found in a witness's vote, but cannot be read back`;

@@ -540,6 +540,34 @@ describe('the search for the newest entries', () => {
     await expectSound(ledger, [successor, south], ['successor']);
   });
 
+  itInVirtualTime('keeps no vote whose rival the other site has credited', async () => {
+    let isStalled = false;
+    const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
+      isVote && isStalled && LOST_NODES.includes(node) ? NEVER : undefined,
+    );
+    const secondNorth = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
+    await payCentavos(north, 3);
+    isStalled = true;
+    void south.pay(1_200);
+    await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('grant'));
+    north.kill();
+    ledger.lattice.partition([...LOST_NODES, 'n3', 'n4'], ['n5', ...SPARE_NODES]);
+    expect(await secondNorth.pay(600)).toBe('settled');
+    await waitFor(() => expect(south.getState().channels).toMatchObject([{ credited: 1 }]));
+    ledger.lattice.holdBackKeys(/^ledger\/north\/.*\/(ring|register\/0)\//);
+    loseForGood(ledger, secondNorth);
+
+    const command = takeOver({ nodes: SPARE_NODES });
+    await sleep(3_000);
+    ledger.lattice.releaseKeys();
+    const successor = await command;
+
+    await waitFor(() => expect(south.getState('north')).toEqual(successor.getState()));
+    const accounts = computeAccounts([successor.getBook(), south.getBook()]);
+    expect(sum(accounts.map(({ balance }) => balance))).toBe(2_000);
+    await expectSound(ledger, [successor, south], ['successor']);
+  });
+
   itInVirtualTime("keeps a settled payment that only the witnesses' votes have", async () => {
     const isLastPublication = ({ key }: Write): boolean => key.includes('/ring/000005/');
     const { ledger, north, south, takeOver } = await startTwoSites((write) =>
