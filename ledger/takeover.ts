@@ -236,7 +236,9 @@ export class Takeover {
 
     // The other sites use only published entries. If one of those is missing, it may be a rival of the vote, whose
     // exchanges have the same numbers but other amounts.
-    const wasPublished = plan.otherSites.some(({ report }) => report.headHashes.includes(unpublishedEntry.hash));
+    const wasPublished = plan.otherSites.some(({ report }) =>
+      report.headHashes.includes(unpublishedEntry.hash),
+    );
     const missingExchanges = wasPublished ? null : this.#findMissingExchanges(plan, state);
     if (missingExchanges !== null) return missingExchanges;
 

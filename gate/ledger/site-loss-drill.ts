@@ -186,7 +186,8 @@ export class SiteLossDrill {
     // The new site may have settled the id of a lost payment with another amount.
     const lostAmountsById = new Map(lostPayments.map(({ id, amount }) => [id, amount]));
     const lostReceipts = receipts.filter(
-      ({ transfer, outcome }) => outcome === 'settled' && lostAmountsById.get(transfer.id) === transfer.amount,
+      ({ transfer, outcome }) =>
+        outcome === 'settled' && lostAmountsById.get(transfer.id) === transfer.amount,
     );
     // A payer who has repeated a transfer has several receipts for it.
     this.#lostReceipts = [...new Map(lostReceipts.map((kept) => [kept.transfer.id, kept])).values()];

@@ -413,7 +413,9 @@ describe('a repeated command whose kept vote has a rival with a checkpoint', () 
     await payCentavos(north, 3);
     isStalled = true;
     void south.pay(1_200);
-    await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /north.*register/))).toContain('grant'));
+    await waitFor(() =>
+      expect(JSON.stringify(ledger.lattice.listValues('n5', /north.*register/))).toContain('grant'),
+    );
     north.kill();
     cutOffNorth(ledger);
     expect(await secondNorth.pay(600)).toBe('settled');
@@ -549,7 +551,9 @@ describe('the search for the newest entries', () => {
     await payCentavos(north, 3);
     isStalled = true;
     void south.pay(1_200);
-    await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('grant'));
+    await waitFor(() =>
+      expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('grant'),
+    );
     north.kill();
     ledger.lattice.partition([...LOST_NODES, 'n3', 'n4'], ['n5', ...SPARE_NODES]);
     expect(await secondNorth.pay(600)).toBe('settled');
@@ -757,7 +761,9 @@ async function startWithReplacedVote({ amount = 77, entriesPerCheckpoint = 3 } =
 
   reachesOwnNodes = false;
   void north.pay(amount, { to: 'caio' });
-  await waitFor(() => expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toMatch(/caio|request/));
+  await waitFor(() =>
+    expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toMatch(/caio|request/),
+  );
   north.kill();
   cutOffNorth(ledger);
   return { ...twoSites, north: await startServing(ledger, { site: 'north', nodes: NORTH_NODES }) };
