@@ -45,8 +45,8 @@ export interface VerifiedPack extends OpenedPack {
    */
   readonly missing: readonly string[];
   /**
-   * Whether the pack contains all scenarios of a fixed gate, with all their faults. It is false for a single run and for
-   * other gates.
+   * Whether the pack contains all scenarios of a fixed gate, with all their faults. It is false for a single run and
+   * for other gates.
    */
   readonly isWholeGate: boolean;
   /**
