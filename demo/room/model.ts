@@ -309,11 +309,14 @@ export interface DrillView {
   readonly result: TakeoverResult | null;
 }
 
-export interface TakeoverResult {
+export interface TakeoverResult extends LossesView {
   /** The time from the operator's command to the first payment that the new site has settled. */
   readonly recoveryMs: number;
   /** The time from the loss to that payment, which includes the time that the operator took to decide. */
   readonly outageMs: number;
+}
+
+export interface LossesView {
   /** The number of settled payments that the new site lacks, although their payers have receipts. */
   readonly lostCount: number;
   readonly lostAmount: number;
@@ -415,6 +418,8 @@ type RoomChange =
   | { readonly type: 'books'; readonly books: LedgerView }
   | { readonly type: 'zeca'; readonly zeca: SpendingView }
   | { readonly type: 'drill'; readonly drill: DrillView | null }
+  /** The audit of the closed session has listed the payments that its takeover has lost. */
+  | { readonly type: 'final-losses'; readonly losses: LossesView }
   | { readonly type: 'conflict'; readonly conflict: ConflictView }
   /** Adds a line to the event log. */
   | { readonly type: 'fact'; readonly fact: LogEntry };

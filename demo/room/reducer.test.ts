@@ -131,6 +131,22 @@ describe('the control room', () => {
     expect(afterFault).toMatchObject({ closedSession: null, tour: null, zeca: null });
   });
 
+  it("shows the audit's list of lost payments for an audited session", () => {
+    const createBooks = (isClosed: boolean) => ({ sites: [], isClosed }) as unknown as LedgerView;
+    const times = { recoveryMs: 2_000, outageMs: 5_000 };
+    const result = { ...times, lostCount: 2, lostAmount: 500, firstLostPayments: [] };
+    const losses = { lostCount: 1, lostAmount: 250, firstLostPayments: [] };
+
+    const room = after(0, [
+      { type: 'books', at: 1, books: createBooks(false) },
+      { type: 'drill', at: 2, drill: { site: 'north', how: 'destroyed', stage: 'taken-over', result } },
+      { type: 'books', at: 3, books: createBooks(true) },
+      { type: 'final-losses', at: 4, losses },
+    ]);
+
+    expect(room.closedSession?.drill?.result).toEqual({ ...times, ...losses });
+  });
+
   it('tells things in the order in which they happened, though it hears of them later', () => {
     const room = after(0, [
       ...upWith({ n1: A }),

@@ -12,6 +12,7 @@ import type {
   FaultView,
   LogEntry,
   LogLine,
+  LossesView,
   RoomEvent,
   RoomView,
   TrafficSecond,
@@ -77,6 +78,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return updateLedger(room, event.books, event.at);
     case 'drill':
       return { ...room, drill: event.drill };
+    case 'final-losses':
+      return recordFinalLosses(room, event.losses);
     case 'zeca':
       return { ...clearOldResults(room), zeca: event.zeca };
     case 'conflict':
@@ -138,6 +141,16 @@ function clearOldResults(room: RoomView): RoomView {
   const tour = room.tour?.running === true ? room.tour : null;
   const zeca = room.closedSession === null ? room.zeca : null;
   return { ...room, tour, zeca, closedSession: null };
+}
+
+/** Replaces the closed session's first list of lost payments, so that the page agrees with the evidence pack. */
+function recordFinalLosses(room: RoomView, losses: LossesView): RoomView {
+  const { closedSession } = room;
+  if (closedSession === null || closedSession.drill === null || closedSession.drill.result === null)
+    return room;
+
+  const drill = { ...closedSession.drill, result: { ...closedSession.drill.result, ...losses } };
+  return { ...room, closedSession: { ...closedSession, drill } };
 }
 
 /** Stores the result of a check of whether a fault has taken effect. */

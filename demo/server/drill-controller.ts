@@ -9,7 +9,7 @@ import assert from 'node:assert/strict';
 import type { Payers } from '../../gate/ledger/payers.ts';
 import { computePairLinks } from '../room/links.ts';
 import { splitNodesBySite } from '../room/model.ts';
-import type { DrillView, RoomEvent, RoomView, TakeoverResult } from '../room/model.ts';
+import type { DrillView, LossesView, RoomEvent, RoomView, TakeoverResult } from '../room/model.ts';
 import type { FaultController } from './fault-controller.ts';
 import type { LedgerMonitor } from './ledger-monitor.ts';
 import { waitUntil } from './wait-helpers.ts';
@@ -105,6 +105,14 @@ export class DrillController {
     if (drill?.how === 'isolated' && drill.stage === 'taken-over') await this.returnSite();
   }
 
+  /**
+   * Publishes the list that the session's audit has made. It can be shorter than the list right after the takeover,
+   * because the new site settles a lost payment that its payer repeats before the deadline.
+   */
+  publishFinalLosses(): void {
+    this.#dependencies.applyEvent({ type: 'final-losses', at: Date.now(), losses: this.#summarizeLosses() });
+  }
+
   async #measureResult(): Promise<TakeoverResult> {
     const { payers } = this.#dependencies;
     const times = await payers.waitFor(
@@ -117,12 +125,20 @@ export class DrillController {
     );
 
     const drill = payers.drill ?? assert.fail('a takeover follows a loss');
-    const lostPayments = await drill.listLostPayments();
-    const lostAmount = lostPayments.reduce((sum, { amount }) => sum + amount, 0);
-    const firstLostPayments = drill.lostReceipts
-      .slice(0, MAX_SHOWN_LOST_PAYMENTS)
-      .map(({ transfer }) => transfer);
-    return { ...times, lostCount: lostPayments.length, lostAmount, firstLostPayments };
+    await drill.listLostPayments();
+    return { ...times, ...this.#summarizeLosses() };
+  }
+
+  /** Summarises the latest list of the command `lost`. */
+  #summarizeLosses(): LossesView {
+    const { drill, drillResult } = this.#dependencies.payers;
+    const lostPayments = drillResult?.lostPayments ?? [];
+    const shownReceipts = drill?.lostReceipts.slice(0, MAX_SHOWN_LOST_PAYMENTS) ?? [];
+    return {
+      lostCount: lostPayments.length,
+      lostAmount: lostPayments.reduce((sum, { amount }) => sum + amount, 0),
+      firstLostPayments: shownReceipts.map(({ transfer }) => transfer),
+    };
   }
 
   #hasLinkToOutside(siteNodes: readonly string[]): boolean {

@@ -341,7 +341,8 @@ export class Room implements RoomHandlers {
   /** Heals all faults, closes the session, and logs the verdict of its audit. */
   async #runAudit(): Promise<SessionResult> {
     // If the takeover fails, the audit still runs. It reports the failure, and a new ledger starts.
-    await this.#ledger?.drill.complete().catch((error: unknown) => this.#logError(error));
+    const drill = this.#ledger?.drill;
+    await drill?.complete().catch((error: unknown) => this.#logError(error));
 
     // `healAll` runs the callback before any new fault can be injected, so the session closes without faults. The
     // promise carries the result of `close` out of the callback.
@@ -352,6 +353,7 @@ export class Room implements RoomHandlers {
     });
 
     const { results } = await sessionResult.promise;
+    drill?.publishFinalLosses();
     this.#hasActivitySinceAudit = false;
     this.#log({ type: 'audited', verdict: results.verdict });
     return sessionResult.promise;
