@@ -26,3 +26,12 @@ it('replaces an expired id only once', () => {
   slow.clearTransferId('rent', 'expired');
   expect(slow.keepFirstTransferId('rent', 'id-2')).toBe('id-1');
 });
+
+it('keeps a payment settled if the slower process cannot find its outcome', () => {
+  const [fast, slow] = openTwoStores();
+
+  fast.setStatus('rent', 'settled');
+  slow.setStatus('rent', 'needs-review');
+
+  expect(fast.find('rent')?.status).toBe('settled');
+});

@@ -53,8 +53,11 @@ export class PaymentStore {
     return rows as StoredPayment[];
   }
 
+  /** A slow second process may learn only that the ledger has archived the payment, so `settled` is never replaced. */
   setStatus(reference: string, status: FinalStatus): void {
-    this.#database.prepare('UPDATE payments SET status = ? WHERE reference = ?').run(status, reference);
+    this.#database
+      .prepare("UPDATE payments SET status = ? WHERE reference = ? AND status <> 'settled'")
+      .run(status, reference);
   }
 
   /** Stores the id unless the payment has one, and returns the stored id. Two processes therefore get the same id. */
