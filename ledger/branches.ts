@@ -8,8 +8,16 @@
  */
 import { existsSync } from 'node:fs';
 import { readArchivedLines } from './archive.ts';
-import { findRecoveryOrder, getRecoveryEpoch, type Entry, type RecoveryOrder } from './core/schema.ts';
-import { tryParseJson, type LedgerSigner } from './signer.ts';
+import {
+  EntryHeader,
+  findRecoveryOrder,
+  getRecoveryEpoch,
+  isTakeoverEntry,
+  SealedEntry,
+  type Entry,
+  type RecoveryOrder,
+} from './core/schema.ts';
+import { computeEntryHash, tryParseJson, type LedgerSigner } from './signer.ts';
 
 /** The position in a chain at which reading is to continue. */
 export interface ChainPosition {
@@ -23,6 +31,12 @@ export interface ChainPosition {
 interface Recovery {
   readonly entry: Entry;
   readonly order: RecoveryOrder;
+}
+
+/** The position of a stored entry in its chain. */
+interface ChainLink extends Pick<Entry, 'sequence' | 'previous' | 'hash'> {
+  /** Verifies the entry's signature. */
+  readonly isGenuine: () => boolean;
 }
 
 /**
@@ -39,8 +53,8 @@ const MIN_ENTRY_WEIGHT = 20;
 export class BranchFilter {
   /** The recoveries that lead to the site's current chain. */
   readonly #recoveries: readonly Entry[];
-  /** The recoveries that a later recovery has ignored, and the entries that only those recoveries continue. */
-  readonly #replacedHashes: ReadonlySet<string>;
+  /** The recoveries that a later recovery has ignored, and the votes that a takeover has dropped. */
+  readonly #replacedHashes = new Set<string>();
   readonly #abandonedHashes = new Set<string>();
 
   /** @param readLines Returns all stored entries of the site, as lines of JSON. They are searched for recoveries. */
@@ -58,16 +72,22 @@ export class BranchFilter {
     // A recovery that has itself been replaced replaces no other, so the latest recovery is examined first.
     const latestFirst = [...recoveriesByHash.values()].toSorted((a, b) => compareRecoveries(b, a));
     const kept: Recovery[] = [];
-    const replaced: Entry[] = [];
     for (const recovery of latestFirst) {
-      if (kept.some((later) => replaces(later, recovery))) replaced.push(recovery.entry);
+      if (kept.some((later) => replaces(later, recovery))) this.#replacedHashes.add(recovery.entry.hash);
       else kept.push(recovery);
     }
     this.#recoveries = kept.map(({ entry }) => entry);
 
-    // A replaced takeover may have kept a witness's vote, in whose place the valid chain has another entry.
-    const deadEndHashes = findDeadEnds(signer, replaced, readLines);
-    this.#replacedHashes = new Set([...replaced.map(({ hash }) => hash), ...deadEndHashes]);
+    const latestTakeover = this.#recoveries.find(isTakeoverEntry);
+    if (latestTakeover === undefined) return;
+
+    const readLinks = () =>
+      parseLinks(signer, site, readLines()).filter(({ hash }) => !this.#replacedHashes.has(hash));
+    // Two entries at a later position mean that the site has signed two chains, which an audit must notice.
+    const droppedVotes = findDroppedVotes(readLinks).filter(
+      ({ sequence }) => sequence < latestTakeover.sequence,
+    );
+    for (const { hash } of droppedVotes) this.#replacedHashes.add(hash);
   }
 
   /** The number of distinct entries that `isAbandoned` has recognised so far. */
@@ -124,25 +144,43 @@ export function* readArchivedContinuation(
   }
 }
 
-/** Returns the hashes of the entries that a replaced recovery continues, and that no other entry continues. */
-function findDeadEnds(
-  signer: LedgerSigner,
-  replacedRecoveries: readonly Entry[],
-  readLines: () => Iterable<string>,
-): ReadonlySet<string> {
-  const deadEndHashes = new Set(replacedRecoveries.map(({ previous }) => previous));
-  if (deadEndHashes.size === 0) return deadEndHashes;
-
-  for (const line of readLines()) {
-    // This cheap test avoids verifying the signature of every entry.
-    const recovery = replacedRecoveries.find(({ previous }) => line.includes(previous));
-    if (recovery === undefined) continue;
-
-    const entry = signer.verifyEntry(tryParseJson(line), recovery.site);
-    const isReplaced = replacedRecoveries.some(({ hash }) => hash === entry?.hash);
-    if (entry !== null && !isReplaced) deadEndHashes.delete(entry.previous);
+/**
+ * Finds the votes that a takeover has archived and later dropped. An interrupted takeover may have kept an entry that
+ * only one witness had accepted, whereas its repetition has continued the entry that the lost site decided instead.
+ * Such a vote has a rival with the same predecessor, and no successor.
+ *
+ * @param readLinks Returns the stored entries, without the replaced recoveries.
+ */
+function findDroppedVotes(readLinks: () => Iterable<ChainLink>): readonly ChainLink[] {
+  // A chain can be too long for the memory, so the first pass keeps only the entries that no later line continues.
+  const candidatesByHash = new Map<string, ChainLink>();
+  for (const link of readLinks()) {
+    candidatesByHash.delete(link.previous);
+    candidatesByHash.set(link.hash, link);
   }
-  return deadEndHashes;
+
+  const candidatesByPrevious = Map.groupBy(candidatesByHash.values(), ({ previous }) => previous);
+  const contestedHashes = new Set<string>();
+  for (const link of readLinks()) {
+    if (candidatesByHash.has(link.previous) && link.isGenuine()) candidatesByHash.delete(link.previous);
+
+    const rivals = candidatesByPrevious.get(link.previous)?.filter(({ hash }) => hash !== link.hash) ?? [];
+    if (rivals.length === 0 || !link.isGenuine()) continue;
+    for (const { hash } of rivals) contestedHashes.add(hash);
+  }
+  return [...candidatesByHash.values()].filter(({ hash }) => contestedHashes.has(hash));
+}
+
+/** Yields the position of each line's entry. Verifying a signature is slow, so that is left to the caller. */
+function* parseLinks(signer: LedgerSigner, site: string, lines: Iterable<string>): Generator<ChainLink> {
+  for (const line of lines) {
+    const sealed = SealedEntry.safeParse(tryParseJson(line)).data;
+    const header = EntryHeader.safeParse(tryParseJson(sealed?.header ?? '')).data;
+    if (sealed === undefined || header === undefined) continue;
+
+    const isGenuine = (): boolean => signer.verifyEntry(sealed, site) !== null;
+    yield { ...header, hash: computeEntryHash(sealed.header), isGenuine };
+  }
 }
 
 /** Returns whether the entry stands in the place of a recovery, or of the entry that the recovery follows. */

@@ -20,7 +20,7 @@ import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
 import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from './chain-store.ts';
 import type { RetainedEntry, DecisionLocation } from './core/book.ts';
-import { findRecoveryOrder, type Entry } from './core/schema.ts';
+import { isTakeoverEntry, type Entry } from './core/schema.ts';
 import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput, type SiteStatus } from './core/site.ts';
 import { getQuorumSize, type SiteState } from './core/state.ts';
 import type { ConfigDirectory } from './config-directory.ts';
@@ -619,11 +619,6 @@ export class Service {
 /** Starts the task at most once in each interval. A run that takes longer than the interval delays the next run. */
 async function repeatForever(intervalMs: number, task: () => unknown): Promise<never> {
   while (true) await Promise.all([task(), sleep(intervalMs)]);
-}
-
-/** Only the recovery of a takeover names the epoch that it continues. */
-function isTakeoverEntry(entry: Entry): boolean {
-  return findRecoveryOrder(entry)?.after_epoch !== undefined;
 }
 
 function chooseLogLevel({ status }: SiteStatus, site: Site) {

@@ -118,7 +118,7 @@ export class LedgerSigner {
 
     const signature = this.sign('entry', headerText, privateKey);
     const sealed = { header: headerText, signature, operations: operationTexts };
-    return { ...header, hash: hash('sha256', headerText), operations, sealed };
+    return { ...header, hash: computeEntryHash(headerText), operations, sealed };
   }
 
   /**
@@ -145,7 +145,7 @@ export class LedgerSigner {
     );
     if (hasForgedOrder) return null;
 
-    return { ...header, hash: hash('sha256', sealed.header), operations, sealed };
+    return { ...header, hash: computeEntryHash(sealed.header), operations, sealed };
   }
 
   /** Returns null unless the value is a valid receipt from the site that is responsible for its transfer. */
@@ -163,7 +163,7 @@ export class LedgerSigner {
     const computedRoot = computeRootFromPath(receipt.operation, receipt.index, header.count, receipt.path);
     if (computedRoot !== header.root) return null;
 
-    return { ...header, hash: hash('sha256', receipt.payload), decision };
+    return { ...header, hash: computeEntryHash(receipt.payload), decision };
   }
 
   /** Returns null unless the value is a `ChainHead` that its site has signed. */
@@ -253,6 +253,11 @@ function getKeyGeneration(authority: SignedOrder | null | undefined): number {
 export function derivePublicKey(privateKey: KeyObject): string {
   // In the JSON Web Key format, `x` is the public key.
   return createPublicKey(privateKey).export({ format: 'jwk' }).x ?? '';
+}
+
+/** Computes the hash of an entry from the JSON text of its header. */
+export function computeEntryHash(headerText: string): string {
+  return hash('sha256', headerText);
 }
 
 /** Returns undefined if the text is not valid JSON. */

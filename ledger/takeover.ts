@@ -235,7 +235,7 @@ export class Takeover {
     if (unpublishedEntry === null) return null;
 
     // The other sites use only published entries. If one of those is missing, it may be a rival of the vote, whose
-    // exchanges have the same numbers but other amounts.
+    // exchanges have the same numbers but other amounts. A vote that another site has read as an entry has no rival.
     const wasPublished = plan.otherSites.some(({ report }) =>
       report.headHashes.includes(unpublishedEntry.hash),
     );

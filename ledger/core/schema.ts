@@ -284,6 +284,11 @@ export function isRecoveryEntry(entry: Entry): boolean {
   return findRecoveryOrder(entry) !== null;
 }
 
+/** Returns whether the command `take-over` has made this recovery. No other recovery names the epoch it continues. */
+export function isTakeoverEntry(entry: Entry): boolean {
+  return findRecoveryOrder(entry)?.after_epoch !== undefined;
+}
+
 /** Returns the entry's `recover` order, or null if it has none. */
 export function findRecoveryOrder({ operations: [operation] }: Entry): RecoveryOrder | null {
   return operation?.type === 'order' && operation.order.type === 'recover' ? operation.order : null;

@@ -9,21 +9,25 @@ import { readArchivedLines } from '../archive.ts';
 import { computeAccounts } from '../core/balances.ts';
 import { parseEntryHeader, SealedEntry, sum } from '../core/schema.ts';
 import type { LedgerProcess, TakeoverCommand, Write } from './support/memory-ledger.ts';
+import {
+  ALL_NODES,
+  expectSound,
+  expectSoundAfterRestart,
+  type Ledger,
+  LOST_NODES,
+  MemoryLedger,
+  NEVER,
+  NORTH_NODES,
+  payCentavos,
+  SOUTH_NODES,
+  SPARE_NODES,
+  startServing,
+  startTwoSites,
+  SUCCESSOR,
+  SURVIVING_NODES,
+  waitForStatus,
+} from './support/two-sites.ts';
 import { runInVirtualTime, sleep, waitFor } from './support/virtual-time.ts';
-
-const { MemoryLedger } = await import('./support/memory-ledger.ts');
-type Ledger = InstanceType<typeof MemoryLedger>;
-
-/** The data centre of the north has n1 and n2. Both sites share the witness n5. */
-const NORTH_NODES = ['n1', 'n2', 'n5'];
-const SOUTH_NODES = ['n3', 'n4', 'n5'];
-const SPARE_NODES = ['n6', 'n7', 'n8'];
-const LOST_NODES = ['n1', 'n2'];
-const SURVIVING_NODES = [...SOUTH_NODES, ...SPARE_NODES];
-const ALL_NODES = [...LOST_NODES, ...SURVIVING_NODES];
-/** The command takes over the north on the south's nodes, unless a test says otherwise. */
-const SUCCESSOR = { site: 'north', directory: 'successor', nodes: SOUTH_NODES };
-const NEVER = new Promise<never>(() => {});
 
 /** Recognises the first write of each step of a takeover into epoch 1. */
 const TAKEOVER_STEPS = {
@@ -390,6 +394,25 @@ describe('a repeated command whose kept vote has a rival with a checkpoint', () 
     await expectSoundAfterRestart(ledger, [successor, south], ['successor']);
   });
 
+  itInVirtualTime('passes the audit if the vote was archived without the recovery', async () => {
+    // The vote is entry 5, so the first command archives it for a regular checkpoint.
+    const { ledger, north, south, takeOver } = await startWithReplacedVote({ entriesPerCheckpoint: 5 });
+    await payCentavos(north, 6);
+    await waitFor(() =>
+      expect(listCheckpointNames(ledger, 'n1')).toEqual([expect.stringMatching(/\/0+10\/$/)]),
+    );
+    await takeOver({ beforeWrite: atStep('proposes the recovery', (command) => command.kill()) });
+    const { archivePath } = ledger.getDirectory('successor');
+    await waitFor(() => expect([...readArchivedLines([archivePath], 'north')].join()).toContain('caio'));
+    ledger.lattice.heal();
+    await waitForStatus(north, 'fenced');
+
+    const successor = await takeOver();
+
+    expect(await successor.pay(1)).toBe('settled');
+    await expectSoundAfterRestart(ledger, [successor, south], ['north', 'successor']);
+  });
+
   itInVirtualTime('is completed if the vote requests money from the other site', async () => {
     const { ledger, north, south, takeOver } = await startWithReplacedVote({ amount: 1_500 });
     await payUntilCheckpoint(ledger, north);
@@ -405,18 +428,7 @@ describe('a repeated command whose kept vote has a rival with a checkpoint', () 
   });
 
   itInVirtualTime('creates no money if the vote grants more than its rival', async () => {
-    let isStalled = false;
-    const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
-      isVote && isStalled && LOST_NODES.includes(node) ? NEVER : undefined,
-    );
-    const secondNorth = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
-    await payCentavos(north, 3);
-    isStalled = true;
-    void south.pay(1_200);
-    await waitFor(() =>
-      expect(JSON.stringify(ledger.lattice.listValues('n5', /north.*register/))).toContain('grant'),
-    );
-    north.kill();
+    const { ledger, secondNorth, south, takeOver } = await startWithStalledGrant();
     cutOffNorth(ledger);
     expect(await secondNorth.pay(600)).toBe('settled');
     await payUntilCheckpoint(ledger, secondNorth);
@@ -543,18 +555,7 @@ describe('the search for the newest entries', () => {
   });
 
   itInVirtualTime('keeps no vote whose rival the other site has credited', async () => {
-    let isStalled = false;
-    const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
-      isVote && isStalled && LOST_NODES.includes(node) ? NEVER : undefined,
-    );
-    const secondNorth = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
-    await payCentavos(north, 3);
-    isStalled = true;
-    void south.pay(1_200);
-    await waitFor(() =>
-      expect(JSON.stringify(ledger.lattice.listValues('n5', /register/))).toContain('grant'),
-    );
-    north.kill();
+    const { ledger, secondNorth, south, takeOver } = await startWithStalledGrant();
     ledger.lattice.partition([...LOST_NODES, 'n3', 'n4'], ['n5', ...SPARE_NODES]);
     expect(await secondNorth.pay(600)).toBe('settled');
     await waitFor(() => expect(south.getState().channels).toMatchObject([{ credited: 1 }]));
@@ -571,6 +572,21 @@ describe('the search for the newest entries', () => {
     expect(sum(accounts.map(({ balance }) => balance))).toBe(2_000);
     await expectSound(ledger, [successor, south], ['successor']);
   });
+
+  itInVirtualTime(
+    'keeps a vote that the other site has credited, if the nodes have lost its entry',
+    async () => {
+      const { ledger, north, south, takeOver } = await startTwoSites();
+      expect(await south.pay(1_200)).toBe('settled');
+      loseForGood(ledger, north);
+      ledger.lattice.deleteKeys('n5', /^ledger\/north\/.*\/ring\/000005\//);
+      expect(listStoredSequences(ledger, 'n3')).not.toContain(5);
+
+      const successor = await takeOver();
+
+      await expectSound(ledger, [successor, south], ['successor']);
+    },
+  );
 
   itInVirtualTime("keeps a settled payment that only the witnesses' votes have", async () => {
     const isLastPublication = ({ key }: Write): boolean => key.includes('/ring/000005/');
@@ -728,25 +744,6 @@ function itInVirtualTime(title: string, test: () => Promise<void>): void {
   it(title, () => runInVirtualTime(test));
 }
 
-/** Starts the north and the south. The north's chain has four payments of 1 centavo, and a checkpoint after three. */
-async function startTwoSites(
-  beforeWriteOfNorth: (write: Write) => unknown = () => {},
-  entriesPerCheckpoint?: number,
-) {
-  const witnessesBySite = { north: NORTH_NODES, south: SOUTH_NODES };
-  const ledger = new MemoryLedger(newDirectory(), ALL_NODES, witnessesBySite, entriesPerCheckpoint);
-  const [north, south] = await Promise.all([
-    startServing(ledger, { site: 'north', nodes: NORTH_NODES, beforeWrite: beforeWriteOfNorth }),
-    startServing(ledger, { site: 'south', nodes: SOUTH_NODES }),
-  ]);
-  await payCentavos(north, 4);
-  await waitFor(() => expect(south.getState('north').head.sequence).toBe(4));
-
-  const takeOver = (options: Partial<TakeoverCommand> = {}) =>
-    ledger.takeOver({ ...SUCCESSOR, otherSites: [south], ...options });
-  return { ledger, north, south, takeOver };
-}
-
 /**
  * Starts both sites, and cuts the north off. Only the shared witness has voted for a payment of 77 centavos to caio.
  * The north's new process does not know that vote, and will decide another entry in its place.
@@ -767,6 +764,26 @@ async function startWithReplacedVote({ amount = 77, entriesPerCheckpoint = 3 } =
   north.kill();
   cutOffNorth(ledger);
   return { ...twoSites, north: await startServing(ledger, { site: 'north', nodes: NORTH_NODES }) };
+}
+
+/**
+ * Starts both sites, with two processes of the north. The first process dies when only the shared witness has voted for
+ * its grant of money to the south.
+ */
+async function startWithStalledGrant() {
+  let isStalled = false;
+  const { ledger, north, south, takeOver } = await startTwoSites(({ isVote, node }) =>
+    isVote && isStalled && LOST_NODES.includes(node) ? NEVER : undefined,
+  );
+  const secondNorth = await startServing(ledger, { site: 'north', nodes: NORTH_NODES });
+  await payCentavos(north, 3);
+  isStalled = true;
+  void south.pay(1_200);
+  await waitFor(() =>
+    expect(JSON.stringify(ledger.lattice.listValues('n5', /north.*register/))).toContain('grant'),
+  );
+  north.kill();
+  return { ledger, secondNorth, south, takeOver };
 }
 
 /** Takes the north over on the spare nodes, which are cut off and lose their process before anybody sees the result. */
@@ -803,12 +820,6 @@ async function addWest(ledger: Ledger, north: LedgerProcess): Promise<LedgerProc
   const key = ledger.getDirectory('west').writeKey();
   await ledger.order(north, { type: 'add-site', name: 'west', public_key: key, witnesses: SPARE_NODES });
   return startServing(ledger, { site: 'west', nodes: SPARE_NODES });
-}
-
-async function startServing(ledger: Ledger, options: Parameters<Ledger['serve']>[0]): Promise<LedgerProcess> {
-  const process = ledger.serve(options);
-  await waitForStatus(process, 'serving');
-  return process;
 }
 
 /** The north's data centre goes on working, but nobody else can reach it. */
@@ -850,11 +861,6 @@ async function raceTakeovers(takeOver: (options: Partial<TakeoverCommand>) => Pr
 
   await Promise.allSettled([firstCommand, secondCommand]);
   return [first, await secondCommand] as const;
-}
-
-/** Each payment gets an entry of its own. Its deadline is short, so that the site may soon remove the entry. */
-async function payCentavos(process: LedgerProcess, count: number): Promise<void> {
-  for (let i = 0; i < count; i += 1) expect(await process.pay(1, { deadlineSeconds: 3 })).toBe('settled');
 }
 
 /** Pays until the site has so many checkpoints that it has removed this entry from the node. */
@@ -899,48 +905,4 @@ function listStoredSequences({ lattice }: Ledger, node: string, site = 'north'):
   const values = lattice.listValues(node, new RegExp(`^ledger/${site}/\\w+/(ring|entry)/`));
   const entries = values.flatMap((value) => SealedEntry.safeParse(value).data ?? []);
   return entries.map((entry) => parseEntryHeader(entry).sequence);
-}
-
-function waitForStatus(process: LedgerProcess, status: LedgerProcess['status']): Promise<void> {
-  return waitFor(() => expect(process.service.status).toMatchObject({ status }));
-}
-
-/**
- * Checks that all sites serve and follow the same chains, that no money has appeared or vanished, and that an audit
- * finds the same balances.
- *
- * @param processes One process of each site.
- * @param archives The names of the directories whose archives the audit gets.
- */
-async function expectSound(ledger: Ledger, processes: readonly LedgerProcess[], archives: readonly string[]) {
-  await waitFor(() => {
-    const states = processes.map((process) => process.getState());
-    for (const process of processes) {
-      expect(process.service.status).toEqual({ status: 'serving' });
-      expect(states.map(({ site }) => process.getState(site))).toEqual(states);
-    }
-  });
-
-  const { violations, outdated, accounts } = ledger.audit(processes, archives);
-  expect({ violations, outdated }).toEqual({ violations: [], outdated: [] });
-  expect(accounts).toEqual(computeAccounts(processes.map((process) => process.getBook())));
-  expect(sum(accounts.map(({ balance }) => balance))).toBe(2_000);
-}
-
-/** Checks the same as `expectSound`, and again after a restart, when the processes know only what the nodes have. */
-async function expectSoundAfterRestart(
-  ledger: Ledger,
-  processes: readonly LedgerProcess[],
-  archives: readonly string[],
-): Promise<void> {
-  await expectSound(ledger, processes, archives);
-  const keys = processes.map((process) => process.getState().key);
-
-  for (const process of processes) process.kill();
-  const restarted = processes.map(({ options: { site, directory = site, nodes } }) =>
-    ledger.serve({ site, directory, nodes }),
-  );
-
-  await expectSound(ledger, restarted, archives);
-  expect(restarted.map((process) => process.getState().key)).toEqual(keys);
 }

@@ -133,14 +133,14 @@ export class MemoryLedger {
       ignoredPreconditions: command.ignore ?? [],
     };
 
-    const plan = await planTakeover(dependencies, options);
     const takeover = new Takeover(
       { ...dependencies, operatorKey: this.#operatorKey, reportProgress: () => {} },
       { ...options, token: TOKEN, genesisJson: JSON.stringify(this.signer.genesis) },
     );
     process.attach(takeover.service);
 
-    await Promise.race([takeover.run(plan), process.killed]).catch((error: unknown) => {
+    const runCommand = async () => takeover.run(await planTakeover(dependencies, options));
+    await Promise.race([runCommand(), process.killed]).catch((error: unknown) => {
       process.kill();
       throw error;
     });

@@ -12,6 +12,8 @@ import * as archive from '../../archive.ts';
 const CLOCK_STEP_MS = 5;
 const POLL_INTERVAL_MS = 100;
 const WAIT_TIMEOUT_MS = 30_000;
+/** Jest's time limit does not stop the clock's loop, so a test that hangs would keep a core busy. */
+const TEST_TIMEOUT_MS = 300_000;
 
 /** The operations on archive files take real time, so the clock stands still while any of them is running. */
 const pendingFileOperations = new Set<Promise<unknown>>();
@@ -32,7 +34,7 @@ jest.unstable_mockModule('../../archive.ts', () => ({
 export async function runInVirtualTime(test: () => Promise<void>): Promise<void> {
   jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] });
   let hasEnded = false;
-  const outcome = Promise.allSettled([test()]).finally(() => {
+  const outcome = Promise.allSettled([Promise.race([test(), rejectAfter(TEST_TIMEOUT_MS)])]).finally(() => {
     hasEnded = true;
   });
 
@@ -68,6 +70,11 @@ export async function waitFor(assertion: () => unknown): Promise<void> {
       await sleep(POLL_INTERVAL_MS);
     }
   }
+}
+
+async function rejectAfter(durationMs: number): Promise<never> {
+  await sleep(durationMs);
+  throw new Error(`The test has not ended within ${durationMs} ms of virtual time.`);
 }
 
 async function finishPendingWork(): Promise<void> {
