@@ -77,7 +77,7 @@ export class Backlog {
 
   async remove(file: ArchiveFile): Promise<void> {
     const filePrefix = this.#formatFilePrefix(file.name, hash('sha256', file.content));
-    await this.#nodes.sendToAnyNode((client) => client.deletePrefix(filePrefix));
+    await this.#nodes.sendToAnyNode((client) => client.deletePrefix(filePrefix, { w: 1 }));
   }
 
   /** Returns the common prefix of the keys of a file's parts. */

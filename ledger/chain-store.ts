@@ -591,7 +591,10 @@ export class ChainStore {
 
       for (let offset = 0; offset < keys.length; offset += MAX_DELETES_PER_BATCH) {
         const batchKeys = keys.slice(offset, offset + MAX_DELETES_PER_BATCH);
-        await client.batch(batchKeys.map((key) => ({ key, delete: true })));
+        await client.batch(
+          batchKeys.map((key) => ({ key, delete: true })),
+          { w: 1 },
+        );
       }
     });
   }
@@ -713,7 +716,8 @@ function mergeValues(first: ValuesBySequence, second: ValuesBySequence): ValuesB
 }
 
 /**
- * Writes a value if the key still has the expected version.
+ * Writes a value if the key still has the expected version. The write waits for no other node, because a vote needs
+ * only the disk of its own witness.
  *
  * @param expectedVersion Null means that the key must have no value.
  * @returns The new version, or null if the key has a different version.
@@ -725,11 +729,9 @@ async function compareAndSwap(
   expectedVersion: string | null,
 ): Promise<string | null> {
   try {
-    const { version } = await client.put(
-      key,
-      value,
-      expectedVersion === null ? { ifNoneMatch: '*' } : { ifMatch: expectedVersion },
-    );
+    const condition =
+      expectedVersion === null ? ({ ifNoneMatch: '*' } as const) : { ifMatch: expectedVersion };
+    const { version } = await client.put(key, value, { w: 1, ...condition });
     return version;
   } catch (error) {
     if (error instanceof LatticeError && error.status === HTTP_PRECONDITION_FAILED) return null;

@@ -97,7 +97,7 @@ export async function freeSlots(
 
 async function freeSlot(client: LatticeClient, { key, version }: Slot): Promise<void> {
   try {
-    await client.put(key, FREE_MARKER, { ifMatch: version });
+    await client.put(key, FREE_MARKER, { w: 1, ifMatch: version });
   } catch (error) {
     const hasSlotChanged = error instanceof LatticeError && error.status === HTTP_PRECONDITION_FAILED;
     if (!hasSlotChanged) throw error;
