@@ -158,11 +158,6 @@ export class Link<FaultHandle> {
     return this.#injectRequestFault({ lose: 'response' }, matcher);
   }
 
-  /** @deprecated Use `loseResponse`, which had this name in version 2.0. */
-  loseAnswer(matcher: RequestMatcher = {}): Promise<FaultHandle> {
-    return this.loseResponse(matcher);
-  }
-
   /**
    * Closes the connection in the middle of the response.
    *

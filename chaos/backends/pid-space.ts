@@ -21,8 +21,8 @@ export const PID_SPACE = computePidSpace();
 export interface RunOwner {
   /** The process id of the lab (the test harness). Run files store the id under this name. */
   readonly harness: number;
-  /** The `PID_SPACE` of the lab process, or null if an older version of the lab did not record it. */
-  readonly pidSpace: string | null;
+  /** The `PID_SPACE` of the lab process. */
+  readonly pidSpace: string;
 }
 
 function computePidSpace(): string {

@@ -130,8 +130,7 @@ async function cleanProcessesAndDirectories(
 /** Returns the reason why a run must not be removed, or null if the lab process that started the run is dead. */
 function findReasonToKeep(owner: RunOwner): string | null {
   // A process id from another machine or PID namespace cannot be checked here.
-  const wasStartedElsewhere = owner.pidSpace !== null && owner.pidSpace !== PID_SPACE;
-  if (wasStartedElsewhere)
+  if (owner.pidSpace !== PID_SPACE)
     return 'was started on another machine or in another container, so it was not removed (--force removes all runs)';
 
   const labPid = owner.harness;

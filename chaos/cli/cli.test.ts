@@ -81,7 +81,6 @@ describe('the command line', () => {
     [['run', 'p2p-cut', '--duration', '25h'], 'such as 90s, 20m or 2h, up to 24h'],
     [['--cluster', 'swarm'], 'containers, processes, simulated'],
     [['--ful'], "unknown option '--ful' (Did you mean --full?)"],
-    [['--quick'], 'the quick gate is the default, and --full runs the whole gate'],
     [['verify', 'pack', '--trust', 'a'.repeat(64), '--trust', 'b'.repeat(64)], 'only once'],
     [['list', '--nodes', '3'], "unknown option '--nodes'"],
     [['replay'], "missing required argument 'run'"],

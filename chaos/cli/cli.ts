@@ -72,7 +72,6 @@ const OPTIONS = {
     '--full',
     "run the default target's whole gate, not only its quick scenarios; --target and --shard imply it",
   ),
-  quick: new Option('--quick', 'no longer supported; the quick gate is the default').hideHelp(),
   verbose: new Option('--verbose', 'also print every step, as in steps.log, and the tables of the report'),
   shard: new Option(
     '--shard <index/count>',
@@ -224,7 +223,6 @@ interface OptionValues {
   readonly json?: true;
   readonly strictTiming?: true;
   readonly full?: true;
-  readonly quick?: true;
   readonly verbose?: true;
   readonly failFast?: true;
   readonly allowPartial?: true;
@@ -254,7 +252,7 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   gate: {
     description:
       "run a target's resilience gate: the scenarios that every change must pass (default command)",
-    options: [...RUN_OPTION_NAMES, 'full', 'quick', 'verbose', 'shard', 'failFast', 'allowSkip'],
+    options: [...RUN_OPTION_NAMES, 'full', 'verbose', 'shard', 'failFast', 'allowSkip'],
     createCommand: createGateCommand,
   },
   'run [scenario]': {
@@ -627,12 +625,7 @@ function chooseTarget({ target, defaultTarget }: OptionValues): string | undefin
  * Decides between the quick gate and the full gate. Only the default target has a quick gate. Shards always divide the
  * full gate, so that all shards together leave no scenario out.
  */
-function chooseGateScope({ full, quick, target, shard }: OptionValues): GateScope {
-  if (quick)
-    throw new UsageError(
-      '--quick no longer exists: the quick gate is the default, and --full runs the whole gate',
-    );
-
+function chooseGateScope({ full, target, shard }: OptionValues): GateScope {
   const needsFullGate = full === true || target !== undefined || shard !== undefined;
   return needsFullGate ? 'full' : 'quick';
 }

@@ -59,8 +59,6 @@ function describeScope(
   { missing: missingScenarios, runs }: VerifiedPack,
 ): string {
   if (scope === 'quick') return 'quick, which is only a part of the whole gate';
-  if (scope === 'unrecorded')
-    return 'an older version of the lab made this pack, and did not record whether the gate was quick or full';
 
   const isComplete = missingScenarios.length === 0 && !runs.some(hasOmittedFaults);
   return isComplete ? 'full' : 'started as full, but this pack has only a part of it';

@@ -49,11 +49,8 @@ export interface VerifiedPack extends OpenedPack {
    * for other gates.
    */
   readonly isWholeGate: boolean;
-  /**
-   * Whether the pack declares itself as the `quick` or the `full` gate. The value is `unrecorded` if an older version
-   * of the lab created the pack, and null if the pack contains a single run.
-   */
-  readonly scope: GateScope | 'unrecorded' | null;
+  /** Whether the pack declares itself as the `quick` or the `full` gate, or null if it contains a single run. */
+  readonly scope: GateScope | null;
 }
 
 /** The part of the verification's result that comes from the runs, and not from the signature. */
@@ -184,7 +181,7 @@ async function evaluateGate(
   checkNodeCounts(gate, runResults, belongsToFixedGate(gate, target));
   checkGateVerdict(gate, manifest);
 
-  const scope = gate.scope ?? 'unrecorded';
+  const { scope } = gate;
   // Only a fixed gate has a trusted list of scenarios. For any other gate, completeness cannot be checked.
   if (!belongsToFixedGate(gate, target)) return { runs, missing: [], isWholeGate: false, scope };
 

@@ -297,7 +297,7 @@ function toRunResource(
     runId: labels[RUN_LABEL] ?? '',
     // `harness` is the process id of the lab, or 0 if the label is missing.
     harness: Number(labels[LAB_PID_LABEL] ?? 0),
-    pidSpace: labels[PID_SPACE_LABEL] ?? null,
+    pidSpace: labels[PID_SPACE_LABEL] ?? '',
   };
 }
 

@@ -93,15 +93,13 @@ function parseRunFile(text: string, directoryName: string): RunFile | null {
   if (typeof content !== 'object' || content === null) return null;
   if (!('harness' in content) || typeof content.harness !== 'number') return null;
   if (!('nodes' in content) || !Array.isArray(content.nodes)) return null;
+  if (!('pidSpace' in content) || typeof content.pidSpace !== 'string') return null;
 
-  // A user's copy of a lab directory must not be cleaned up. It is recognised by its different name. Run files from
-  // older versions of the lab have no `name`.
-  const isCopy = 'name' in content && content.name !== directoryName;
-  if (isCopy) return null;
+  // A user's copy of a lab directory must not be cleaned up. It is recognised by its different name.
+  if (!('name' in content) || content.name !== directoryName) return null;
 
-  const pidSpace = 'pidSpace' in content && typeof content.pidSpace === 'string' ? content.pidSpace : null;
   const nodePids = content.nodes.filter((pid) => typeof pid === 'number');
-  return { harness: content.harness, pidSpace, nodes: nodePids };
+  return { harness: content.harness, pidSpace: content.pidSpace, nodes: nodePids };
 }
 
 /**

@@ -238,8 +238,7 @@ export const GateResults = z.strictObject({
   gateId: z.string().max(100),
   /** The name of the system under test. */
   target: z.string().max(100),
-  /** The field is optional, because versions of the lab up to 2.0.0 did not record the scope. */
-  scope: GateScope.optional(),
+  scope: GateScope,
   backend: Backend,
   /** The largest number of nodes in any of the runs. */
   nodes: Count,

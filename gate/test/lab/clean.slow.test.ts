@@ -33,7 +33,9 @@ describe('a scratch directory', () => {
     const orphaned = makeScratchDirectory('test');
     try {
       const { pid } = spawnSync(process.execPath, ['--version']);
-      writeFileSync(path.join(orphaned, 'run.json'), JSON.stringify({ harness: pid, nodes: [] }));
+      const file = path.join(orphaned, 'run.json');
+      const run = JSON.parse(readFileSync(file, 'utf8')) as object;
+      writeFileSync(file, JSON.stringify({ ...run, harness: pid }));
       expect(await cleanUpAbandonedRuns({ force: false }, () => {})).toBe(0);
       expect([ours, orphaned].map((directory) => existsSync(directory))).toEqual([true, false]);
     } finally {
@@ -54,7 +56,6 @@ describe('a run of another machine or PID namespace', () => {
     const labels = new Map([
       ['dead', { ...getRunLabels('dead'), ...dead }],
       ['live', getRunLabels('live')],
-      ['of-an-older-lab', { 'aethel.lab': 'of-an-older-lab', ...dead }],
       ['theirs', { ...getRunLabels('theirs'), ...dead, 'aethel.lab.pid-space': 'other' }],
     ]);
     const said: string[] = [];
@@ -100,9 +101,10 @@ describe('what only has the name of a lab directory', () => {
       for (const directory of [notes, empty, linked]) mkdirSync(directory);
       writeFileSync(path.join(notes, 'run.json'), '{"mine":true}');
       writeFileSync(archive, 'mine');
-      writeFileSync(path.join(linked, 'run.json'), JSON.stringify({ harness: pid, nodes: [] }));
-      symlinkSync(linked, link);
       const run = JSON.parse(readFileSync(path.join(original, 'run.json'), 'utf8')) as object;
+      const linkedRun = { ...run, harness: pid, name: path.basename(link) };
+      writeFileSync(path.join(linked, 'run.json'), JSON.stringify(linkedRun));
+      symlinkSync(linked, link);
       mkdirSync(copy);
       writeFileSync(path.join(copy, 'run.json'), JSON.stringify({ ...run, harness: pid }));
       const said: string[] = [];

@@ -108,7 +108,6 @@ describe('npm run chaos', () => {
   it.each([
     ['as it was recorded', '"scope": "quick",', /^gate: quick/m],
     ['relabelled as full', '"scope": "full",', /^gate: started as full, but .* only a part/m],
-    ['from a lab that recorded no scope', '', /^gate: an older version of the lab/m],
   ])(
     'does not take the pack of a quick gate for the whole gate: %s',
     async (_name, scopeField, scopeLine) => {

@@ -234,6 +234,7 @@ describe('the pack of a gate', () => {
       version: 1,
       gateId: 'run-1',
       target: results.target,
+      scope: 'full',
       backend,
       nodes: nodes.length,
       seed,
