@@ -17,11 +17,12 @@ import { LAB_COMMAND } from '../core/util/program.ts';
 import { performCommand } from './commands.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { KeyUnusableError } from '../pack/key.ts';
-import { toSafePrefixedLines } from '../report/text.ts';
+import { toSafeLine, toSafePrefixedLines } from '../report/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from '../core/run/run-directory.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { ScenarioUnsupportedError } from '../core/run-context.ts';
 import { BadFileError } from '../core/util/files.ts';
+import { SilenceWatch } from '../core/util/waits.ts';
 import { runWithProcessFallback } from './process-fallback.ts';
 
 /**
@@ -69,6 +70,7 @@ export async function main(args: readonly string[], { setupAdvice }: MainOptions
   // Without this flag, V8 would let the heap grow to four times the live data on a large machine.
   setFlagsFromString('--heap-growing-percent=30');
   setUpJsonOutput(args);
+  watchForSilence();
   const { signal, wasAbortedByOsSignal } = watchForInterruptions();
 
   try {
@@ -105,6 +107,19 @@ function printCommandError(error: unknown, setupAdvice: string | undefined): voi
   console.error(toSafePrefixedLines('chaos: ', text));
   if (error instanceof BackendUnavailableError && setupAdvice !== undefined)
     console.error(toSafePrefixedLines('chaos: ', setupAdvice));
+}
+
+/** Reports what the command waits for whenever it has printed nothing for a while. Standard output may be data. */
+function watchForSilence(): void {
+  const watch = new SilenceWatch((line) => console.error(toSafeLine(line)));
+
+  for (const stream of [process.stdout, process.stderr]) {
+    const write = stream.write.bind(stream);
+    stream.write = (...args: unknown[]): boolean => {
+      watch.noteOutput();
+      return Reflect.apply(write, stream, args);
+    };
+  }
 }
 
 /** Installs the handlers that make the lab stop and clean up. A second SIGINT or SIGTERM ends the process at once. */

@@ -17,6 +17,7 @@ import { LimitExceededError, NotSteadyError } from '../core/run-context.ts';
 import type { RunContext } from '../core/run-context.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';
+import { announceWait } from '../core/util/waits.ts';
 import type { WorkloadClients, FaultWatch, Injection, TargetWorkload } from '../core/workload.ts';
 import { isSuccessfulWriteOrProbe, toAdapterOperation } from '../workloads/adapter/operations.ts';
 import { isCustomCall } from '../workloads/custom/history.ts';
@@ -30,6 +31,8 @@ import { setUpProject } from './setup.ts';
  * a broken target and not a slow machine.
  */
 const DEFAULT_RECOVERY_LIMIT_MS = 60_000;
+/** A recovery shows only in calls that begin after it, so the default limit grows by this many of the slowest calls. */
+const CALLS_PER_RECOVERY = 3;
 /** The default stable time. This is also a generous estimate. */
 const DEFAULT_STABLE_MS = 5_000;
 /** How long the clients continue after the last recovery, as a fraction of the stable time. */
@@ -83,6 +86,8 @@ class RecoveryMonitor implements WorkloadClients {
   readonly #finalStableMs: number;
   readonly #servingTracker: ServingTracker;
   #hasBaseline = false;
+  /** The duration of the slowest successful call before the first fault. */
+  #slowestCallMs = 0;
   /** Null until the project has reached its steady state. */
   #outage: OutageState | null = null;
   /** The fault that was healed last. The initial values stand for "no fault yet". */
@@ -119,8 +124,9 @@ class RecoveryMonitor implements WorkloadClients {
   async start(): Promise<void> {
     const cluster = this.#cluster;
     this.#context.reportProgress('waiting for all nodes to be ready');
-    await cluster.waitForPrecondition('the project was not ready', () => this.#findNotReadyReason());
+    await this.#waitUntilReady();
 
+    using _wait = announceWait(() => 'the set-up of the project');
     await setUpProject(cluster, this.#context);
     await cluster.flushDisks();
   }
@@ -179,6 +185,19 @@ class RecoveryMonitor implements WorkloadClients {
       budgetMs: findBudgetMs(this.#claims, 'availability'),
       round: 0,
     });
+  }
+
+  async #waitUntilReady(): Promise<void> {
+    let reason: string | null = null;
+    using _wait = announceWait(() => this.#describeWait('all nodes to be ready', reason));
+    await this.#cluster.waitForPrecondition('the project was not ready', async () => {
+      reason = await this.#findNotReadyReason();
+      return reason;
+    });
+  }
+
+  #describeWait(awaitedEvent: string, problem: string | null): string {
+    return problem === null ? awaitedEvent : `${awaitedEvent}: ${this.#context.secrets.redact(problem)}`;
   }
 
   /**
@@ -243,6 +262,8 @@ class RecoveryMonitor implements WorkloadClients {
       return isWaitingPointless ? true : null;
     };
 
+    const limitText = `at most ${Math.round(limitMs / 1_000)} s`;
+    using _wait = announceWait(() => this.#describeWait(`the project to recover, ${limitText}`, lastProblem));
     await poll(checkRecovery, {
       everyMs: Math.min(MAX_POLL_INTERVAL_MS, stableMs / MIN_POLLS_PER_STABLE_TIME),
       budgetMs: limitMs + stableMs,
@@ -261,7 +282,9 @@ class RecoveryMonitor implements WorkloadClients {
 
   async #readRecoveryLimitMs(): Promise<number> {
     // A node's health check may declare a start period, which is the time that the node needs to get ready.
-    const defaultLimitMs = DEFAULT_RECOVERY_LIMIT_MS + (await this.#cluster.readStartPeriodMs());
+    const startPeriodMs = await this.#cluster.readStartPeriodMs();
+    const callsMs = Math.round(CALLS_PER_RECOVERY * this.#slowestCallMs);
+    const defaultLimitMs = DEFAULT_RECOVERY_LIMIT_MS + startPeriodMs + callsMs;
     const startLimitMs = this.#cluster.target['start-limit'] ?? 0;
 
     // There is no point in waiting longer than the claim `recovery` allows, because the claim has failed by then.
@@ -319,6 +342,8 @@ class RecoveryMonitor implements WorkloadClients {
 
     // Any successful call ends an outage, except that the built-in clients' calls must be writes or probes.
     if (call?.outcome !== 'ok') return;
+    if (!this.#hasBaseline)
+      this.#slowestCallMs = Math.max(this.#slowestCallMs, call.endedAt - call.invokedAt);
     if (operation === null || isSuccessfulWriteOrProbe(operation)) this.#endOutage(call.endedAt);
   }
 

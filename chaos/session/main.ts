@@ -14,6 +14,7 @@ import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
+import { SilenceWatch } from '../core/util/waits.ts';
 import type { Invocation, InvocationResult } from '../workloads/custom/host.ts';
 import { Session } from './session.ts';
 
@@ -23,6 +24,11 @@ const TEST_ENDED_RESULT: InvocationResult = { outcome: 'info', error: "the test'
 
 /** Lets consecutive sessions reuse one running cluster. A session handles one run of a test. */
 const sharedCluster = new SharedCluster();
+/** Between two commands, the lab waits for the test, so its silence needs no explanation. */
+const silenceWatch = new SilenceWatch((line) => {
+  if (runningCommandCount > 0) reportProgress(line);
+});
+let runningCommandCount = 0;
 let session = createSession();
 let lastInvocationId = 0;
 
@@ -61,21 +67,26 @@ process.stderr.on('error', () => undefined);
 if (!process.connected) endProcess(0);
 
 function createSession(): Session {
-  const reportProgress = (line: string): void => {
-    void testProcess.reportProgress(line);
-  };
   return new Session(reportProgress, invokeTestFunction, sharedCluster);
+}
+
+function reportProgress(line: string): void {
+  silenceWatch.noteOutput();
+  void testProcess.reportProgress(line);
 }
 
 /** Calls the session's method for this command. The commands `start` and `sweep` begin a new session. */
 async function executeCommand(command: keyof Commands, args: readonly unknown[]): Promise<unknown> {
   if (command === 'start' || command === 'sweep') session = createSession();
 
+  runningCommandCount += 1;
   try {
     return await Reflect.apply(session[command], session, args);
   } catch (cause) {
     // The protocol can send only an Error to the test, so any other thrown value is converted into one.
     throw new Error(getErrorMessage(cause), { cause });
+  } finally {
+    runningCommandCount -= 1;
   }
 }
 

@@ -41,6 +41,12 @@ it('measures a slow command without a limit, and derives the limits of the trial
   expect(trialFields.claims).toMatchObject({ 'calls-end': '910s', recovery: '920s' });
 });
 
+it('gives the recording the default limit of any run for its recovery', async () => {
+  const limits = await createLimits({ recovery: '2s' });
+
+  expect(limits.createRecordingFields().claims).toEqual({ recovery: false });
+});
+
 it('lets a project that starts slowly also recover slowly', async () => {
   const limits = await createLimits();
 

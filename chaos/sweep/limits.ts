@@ -29,8 +29,6 @@ const DEFAULT_LIMITS_MS = { recovery: 20_000, 'calls-end': 10_000 };
 const LONG_FAULT_LIMITS_MS = { recovery: 70_000, 'calls-end': 70_000, 'all-processed': 70_000 };
 /** A recovery may include a restart, so its default limit is at least this multiple of the project's start. */
 const STARTS_PER_RECOVERY = 2;
-/** The run without faults waits this long for its calls, whose duration is not known yet. */
-const MAX_RECORDING_RECOVERY_MS = 3_600_000;
 /** The limits are extended by this multiple of the slowest call in the fault-free run. */
 const SLOWEST_CALL_FACTOR = 3;
 /**
@@ -95,13 +93,12 @@ export class SweepLimits {
     return findBudgetMs(this.#claims, 'latency') ?? 0;
   }
 
-  /** Returns the fields of the run that measures the calls. It has no limit on them yet. */
+  /** Returns the fields of the run that measures the calls. Its recovery has the default limit of any run. */
   createRecordingFields(): CommonScenarioFields {
     const exclusions = { ...EXCLUDED_CLAIMS, 'calls-end': 'this run measures how long the calls take' };
-    const longLimit = formatSeconds(MAX_RECORDING_RECOVERY_MS);
     return {
       ...this.#userFields,
-      claims: { ...this.#userFields.claims, recovery: longLimit },
+      claims: { ...this.#userFields.claims, recovery: false },
       except: this.#selectClaimed(exclusions),
     };
   }

@@ -79,7 +79,35 @@ export function listServicePoints(
 
 /** Returns a point for the connections to each service that receives requests. */
 export function listLinkPoints(requests: readonly RecordedRequest[], layout: Layout): readonly FaultPoint[] {
-  const linksByReceiver = Map.groupBy(listProjectLinks(requests, layout), (link) => link.receiver);
+  return createLinkPoints(listProjectLinks(requests, layout));
+}
+
+/**
+ * Returns the points of the links whose closing may have broken the project, the most likely first. A link is likely
+ * the cause if it has carried no request since. The workload's own connections come last.
+ */
+export function listClosedLinkPoints(
+  requests: readonly RecordedRequest[],
+  layout: Layout,
+): readonly FaultPoint[] {
+  const projectLinks = listProjectLinks(requests, layout);
+  const isResumed = (link: Link): boolean => link.requests.some((request) => request.isAfterReconnect);
+  const workloadLinks = groupIntoLinks(requests, layout).filter(
+    ({ receiver }) => !projectLinks.some((link) => link.receiver === receiver),
+  );
+
+  const links = [
+    ...projectLinks.toSorted((a, b) => Number(isResumed(a)) - Number(isResumed(b))),
+    ...workloadLinks,
+  ];
+  return createLinkPoints(links).map((point) => ({
+    ...point,
+    traits: [...point.traits, 'failed-in-recording'],
+  }));
+}
+
+function createLinkPoints(allLinks: readonly Link[]): readonly FaultPoint[] {
+  const linksByReceiver = Map.groupBy(allLinks, (link) => link.receiver);
 
   return Array.from(linksByReceiver, ([receiver, links]): FaultPoint => {
     const senders = [...new Set(links.map((link) => link.sender))].toSorted();

@@ -12,6 +12,7 @@ import { createRunId } from '../core/run/run-directory.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { SharedCluster } from '../core/run/shared-cluster.ts';
 import type { Target } from '../core/target.ts';
+import { announceWait } from '../core/util/waits.ts';
 import { runAndReport } from '../report/reporting.ts';
 import type { ProjectChoice } from './trial-run.ts';
 import type { Trial } from './trials.ts';
@@ -104,6 +105,7 @@ export class ProjectPool {
     const open: Target['open'] = (openOptions) =>
       this.#startQueue.add(async () => {
         openOptions.signal.throwIfAborted();
+        using _wait = announceWait(() => 'a copy of the project to be built and started');
         const openedTarget = await options.target.open(openOptions);
         this.#areImagesBuilt = true;
         return openedTarget;
@@ -199,6 +201,7 @@ export class ProjectPool {
   }
 
   async #removeProject(project: PooledProject): Promise<void> {
+    using _wait = announceWait(() => 'a copy of the project to be removed');
     this.#leftovers.push(...(await project.sharedCluster.close()));
   }
 }

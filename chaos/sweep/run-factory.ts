@@ -31,8 +31,8 @@ export interface SweepRunPlan {
 /** The clients work for this long before the first fault of a run, and before a recording. */
 export const WARM_UP_MS = 700;
 
-/** The sweep reports its own progress. Of a run's messages, it passes on only those about a long wait. */
-const FORWARDED_PROGRESS_PATTERN = /^(building (?!and starting)|still waiting)/;
+/** The sweep reports its own progress. Of a run's messages, it passes on only those that the user must see. */
+const FORWARDED_PROGRESS_PATTERN = /^(building (?!and starting)|the command cannot use the port)/;
 
 export function createRunOptions(settings: SweepRunSettings, plan: SweepRunPlan): RunOptions {
   const { target, nodes, reportProgress } = settings;

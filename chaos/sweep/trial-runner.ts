@@ -16,6 +16,7 @@ import { RUN_FILES } from '../core/run/run-directory.ts';
 import type { StepFields } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
 import { poll } from '../core/util/poll.ts';
+import { announceWait } from '../core/util/waits.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
 import type { CommonScenarioFields } from '../explore/failure-files.ts';
 import { MIN_ACCEPTED_ITEMS } from '../workloads/custom/checkers.ts';
@@ -123,6 +124,7 @@ export class TrialRunner {
       onOperation: (op) => execution.add(op),
       runSteps: (nemesis, scheduledSteps) => execution.runSteps(nemesis, scheduledSteps),
     });
+    using _wait = announceWait(() => `the run in which ${variants.summarizeTrials(trials)}`);
     const { results, directory } = await pool.run(project, options);
 
     const { begunTrials, callLog } = execution;

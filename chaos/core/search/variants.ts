@@ -72,6 +72,7 @@ export type PointKind = (typeof POINT_KINDS)[number];
  *   trait.
  * - `connected`: The service has replicas, or exchanges messages with other services.
  * - `internal`: The link's connections come from other services, and not only from the workload.
+ * - `failed-in-recording`: The project failed after the recording had closed the link's connections.
  * - `write`: The starting service writes to a file.
  * - `late-dependency`: The starting service needs another service.
  */
@@ -84,6 +85,7 @@ export const POINT_TRAITS = [
   'dependency',
   'connected',
   'internal',
+  'failed-in-recording',
   'write',
   'late-dependency',
 ] as const;

@@ -4,6 +4,7 @@ import { History } from '../../core/history/history.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
 import { createStandaloneContext } from '../../core/standalone-context.ts';
 import type { Time } from '../../core/util/time.ts';
+import { SilenceWatch } from '../../core/util/waits.ts';
 import { CustomClients } from './clients.ts';
 
 const MINUTE_MS = 60_000;
@@ -20,9 +21,14 @@ beforeEach(() => jest.useFakeTimers());
 afterEach(() => jest.useRealTimers());
 
 it('waits for a first call that outlasts the success limit, and reports progress', async () => {
-  const { clients, progressLines } = createClients({ durationMs: 70_000, works: true });
+  const { clients } = createClients({ durationMs: 70_000, works: true });
+  const lines: string[] = [];
+  using _watch = new SilenceWatch((line) => lines.push(line));
+
   expect(await settle(clients.start())).toBe('done');
-  expect(progressLines.map((line) => /^still waiting.* (\d+) s/.exec(line)?.[1])).toEqual(['20', '40', '60']);
+  expect(lines[3]).toBe(
+    'still waiting after 60 s for the first successful call: command.run: no call has finished yet',
+  );
 });
 
 it.each([
@@ -77,11 +83,9 @@ function createClients(
 ) {
   const history = new History(null);
   history.useClock(VIRTUAL_TIME);
-  const progressLines: string[] = [];
   const context = {
     ...createStandaloneContext({ runId: 'run' } as never, history),
     time: VIRTUAL_TIME,
-    reportProgress: (line: string) => progressLines.push(line),
   };
 
   const clients = new CustomClients(context, [], {
@@ -95,7 +99,7 @@ function createClients(
       return call.works ? { outcome: 'ok' } : { outcome: 'info', error: 'refused' };
     },
   });
-  return { clients, history, progressLines };
+  return { clients, history };
 }
 
 /** Advances the clock until the task has ended. Returns `done`, or the message of the task's error. */

@@ -14,6 +14,7 @@ import { LimitExceededError, NotSteadyError } from '../../core/run-context.ts';
 import type { RunContext } from '../../core/run-context.ts';
 import { getErrorMessage } from '../../core/util/error-message.ts';
 import { pollUntilNoProblem } from '../../core/util/poll.ts';
+import { announceWait } from '../../core/util/waits.ts';
 import type { WorkloadClients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
 import { CHECK_RESULT_EVENT, ITEMS_LISTED_EVENT } from './history.ts';
@@ -82,7 +83,6 @@ const MIN_BURST_INTERVAL_MS = 1_000;
 /** The interval is at least this many pauses long, so that the bursts hardly add to the load. */
 const PAUSES_PER_BURST = 4;
 const POLL_INTERVAL_MS = 250;
-const PROGRESS_INTERVAL_MS = 20_000;
 /** After a fault, a client must end its open call before it can make a call that shows the recovery. */
 const CALLS_PER_RECOVERY = 2;
 /** A client counts as blocked once its call has taken this fraction of the time that is allowed for a recovery. */
@@ -154,7 +154,7 @@ export class CustomClients implements WorkloadClients {
     for (const { name, hasItems } of workloads) {
       if (!hasItems) continue;
 
-      const listProblem = await this.#waitForNoProblem(successLimitMs, () =>
+      const listProblem = await this.#waitForNoProblem(`${name}.list to work`, successLimitMs, () =>
         this.#findListProblem(name, successLimitMs),
       );
       if (listProblem !== null)
@@ -178,13 +178,11 @@ export class CustomClients implements WorkloadClients {
   /** Waits until every kind of call has succeeded again after the faults were healed. */
   async recover(healedAt: number): Promise<void> {
     const limitMs = this.#recoveryLimitMs;
-    const problem = await this.#waitForNoProblem(limitMs, async () => this.#describeFailingCalls(healedAt));
-    if (problem !== null)
-      throw new LimitExceededError(
-        'each call of the workload to succeed again after the fault',
-        limitMs,
-        problem,
-      );
+    const awaitedEvent = 'each call of the workload to succeed again after the fault';
+    const problem = await this.#waitForNoProblem(awaitedEvent, limitMs, async () =>
+      this.#describeFailingCalls(healedAt),
+    );
+    if (problem !== null) throw new LimitExceededError(awaitedEvent, limitMs, problem);
   }
 
   /**
@@ -196,6 +194,7 @@ export class CustomClients implements WorkloadClients {
     const callLimitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? DEFAULT_SETTLE_LIMIT_MS;
     this.#stopController.abort();
 
+    using _wait = announceWait(() => `${this.#openCalls.size} open calls to end`);
     while (this.#openCalls.size > 0) {
       for (const [callController, { invokedAt }] of this.#openCalls) {
         // Only the time since the last fault was healed counts towards the limit.
@@ -280,10 +279,12 @@ export class CustomClients implements WorkloadClients {
    * @throws NotSteadyError if some kind of call does not succeed in time.
    */
   async #waitForFirstSuccesses(): Promise<void> {
-    const { history, time, signal, reportProgress } = this.#context;
+    const { history, time, signal, secrets } = this.#context;
     const { successLimitMs, firstCallLimitMs } = this.#options;
     const startedAt = history.now();
-    let nextProgressMs = PROGRESS_INTERVAL_MS;
+    using _wait = announceWait(
+      () => `the first successful call: ${secrets.redact(this.#describeFailingCalls(0) ?? '')}`,
+    );
 
     // The time 0 is the start of the run, so any success counts.
     while (this.#describeFailingCalls(0) !== null) {
@@ -298,13 +299,6 @@ export class CustomClients implements WorkloadClients {
             `injected yet. Check that the call works against the healthy system: ${this.#describeFailingCalls(0)}`,
           `no call succeeded in ${elapsedSeconds} s: ${this.#describeFailingCalls(0)}`,
         );
-
-      if (elapsedMs >= nextProgressMs) {
-        nextProgressMs = elapsedMs + PROGRESS_INTERVAL_MS;
-        reportProgress(
-          `still waiting for the first successful call after ${elapsedSeconds} s: ${this.#describeFailingCalls(0)}`,
-        );
-      }
 
       await time.wait(POLL_INTERVAL_MS, signal);
       signal.throwIfAborted();
@@ -410,7 +404,7 @@ export class CustomClients implements WorkloadClients {
     let itemsOrError = [] as ListedItems | string;
     for (let period = 0; period < MAX_SETTLE_PERIODS; period += 1) {
       const pendingCounts: number[] = [];
-      const problem = await this.#waitForNoProblem(limitMs, async () => {
+      const problem = await this.#waitForNoProblem(`all items of ${workloadName}`, limitMs, async () => {
         itemsOrError = await this.#fetchList(workloadName, limitMs);
         if (typeof itemsOrError === 'string') return itemsOrError;
 
@@ -498,7 +492,7 @@ export class CustomClients implements WorkloadClients {
     const limitMs = findBudgetMs(this.#options.claims, name) ?? DEFAULT_SETTLE_LIMIT_MS;
 
     let attemptCount = 0;
-    const problem = await this.#waitForNoProblem(limitMs, async () => {
+    const problem = await this.#waitForNoProblem(`the check ${name} to pass`, limitMs, async () => {
       attemptCount += 1;
       const signal = this.#createAttemptSignal(limitMs);
       const { value, error } = await this.#invokeFunction(
@@ -563,10 +557,12 @@ export class CustomClients implements WorkloadClients {
 
   /** Calls `findProblem` until it returns null, and then returns null. If the time is up, returns the last problem. */
   async #waitForNoProblem(
+    awaitedEvent: string,
     limitMs: number,
     findProblem: () => Promise<string | null>,
   ): Promise<string | null> {
     const { signal, time } = this.#context;
+    using _wait = announceWait(() => `${awaitedEvent}, at most ${limitMs / 1_000} s`);
     const problem = await pollUntilNoProblem(findProblem, {
       everyMs: POLL_INTERVAL_MS,
       budgetMs: limitMs,
