@@ -105,6 +105,10 @@ const TargetFields = z.strictObject({
     .max(10)
     .default([])
     .describe('the files of environment variables, as with `docker compose --env-file`'),
+  build: z
+    .array(z.string().max(100))
+    .optional()
+    .describe('the services with both `image` and `build` whose images the lab builds; default: all of them'),
   'start-limit': Duration.optional().describe('how long the nodes may take to get ready'),
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
   'copy-limit-mib': z.int().min(1).default(2_048).describe('how many MiB the lab may copy from host mounts'),
