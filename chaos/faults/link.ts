@@ -261,6 +261,15 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
     'up to three connections in a row are refused as too many',
     3,
   ),
+  // The recording of handshakes has this effect on all links at once, so the trials are needed only if that has failed.
+  disconnect: {
+    rank: 1,
+    point: 'link',
+    needs: 'failed-in-recording',
+    // The delay does no harm. It proves that a client has connected again.
+    fields: { fresh: true, delay: '1ms' },
+    description: 'the open connections are closed',
+  },
   // A load balancer without a backend behaves like this. Clients often count such failures separately from refusals.
   refuse: {
     rank: 32,

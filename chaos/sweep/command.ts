@@ -26,6 +26,7 @@ import { getErrorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { formatLabCommand } from '../core/util/program.ts';
 import { UsageError } from '../core/util/usage-error.ts';
+import { announceWait } from '../core/util/waits.ts';
 import type { CommonScenarioFields } from '../explore/failure-files.ts';
 import { Baseline } from './baseline.ts';
 import type { SweepCoverage } from './coverage.ts';
@@ -43,6 +44,7 @@ import { createSweepSummary, summarizeTrials } from './summary.ts';
 import type { SweepSummary } from './summary.ts';
 import { formatTrialCounts } from './sweep-report.ts';
 import { Sweep } from './sweep.ts';
+import type { RunFailure } from './trial-run.ts';
 import { TrialRunner } from './trial-runner.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
@@ -60,7 +62,6 @@ export interface SweepCommandOptions
 const STATE_FILE = 'sweep.json';
 /** How often a failure is run again to measure how reliably it reproduces. */
 const DEFAULT_REPEATS = 5;
-const PROGRESS_INTERVAL_MS = 20_000;
 /** The runs are cancelled this long before the time is over, which leaves time to remove the projects. */
 const CLEAN_UP_MS = 10_000;
 /** A short sweep reserves at most this share of its time for the clean-up. */
@@ -176,15 +177,10 @@ class SweepCommand {
       seed,
       onStrayFailure: (failure) => strayFailures.push(failure),
     });
-    const state = this.#savedState ?? {
-      version: SWEEP_STATE_VERSION,
-      target: this.#target.name,
-      seed,
-      outcomes: {},
-      findings: [],
-      strayFailures,
-      ...(await recorder.recordProject()),
-    };
+    const { state, failure } =
+      this.#savedState === null
+        ? await this.#recordState(recorder, { seed, strayFailures })
+        : { state: this.#savedState, failure: null };
 
     const jobs = this.#chooseJobCount(state);
     this.#pool.setSize(jobs);
@@ -197,22 +193,29 @@ class SweepCommand {
         `${jobText} of the project; seed ${seed}`,
     );
 
-    const progressTimer = setInterval(() => {
-      const remainingText = sweep.isConfirming
-        ? 'confirming a failure'
-        : `about ${formatDuration(sweep.estimateRemainingMs())} left`;
-      reportProgress(
-        `${formatTrialCounts(summarizeTrials(this.#getCoverage(state, sweep)))} Now: ${remainingText}`,
-      );
-    }, PROGRESS_INTERVAL_MS);
-    try {
-      // The search begins first, so that its first trials get the project that is already running.
-      const search = sweep.run();
-      if (state.profile.benefitsFromSnapshot) void this.#prepareSnapshot(recorder, signal);
-      await search;
-    } finally {
-      clearInterval(progressTimer);
-    }
+    using _wait = announceWait(() => {
+      const activity = sweep.isConfirming
+        ? 'the confirmation of a failure'
+        : `the trials, about ${formatDuration(sweep.estimateRemainingMs())} more`;
+      return `${activity}. ${formatTrialCounts(summarizeTrials(this.#getCoverage(state, sweep)))}`;
+    });
+    // The search begins first, so that its first trials get the project that is already running.
+    const search = sweep.run(failure);
+    if (state.profile.benefitsFromSnapshot) void this.#prepareSnapshot(recorder, signal);
+    await search;
+  }
+
+  async #recordState(
+    recorder: Recorder,
+    fields: Pick<SweepState, 'seed' | 'strayFailures'>,
+  ): Promise<{ readonly state: SweepState; readonly failure: RunFailure | null }> {
+    using _wait = announceWait(() => 'the recording of the project');
+    const { failure, ...recording } = await recorder.recordProject();
+    const target = this.#target.name;
+    return {
+      state: { version: SWEEP_STATE_VERSION, target, outcomes: {}, findings: [], ...fields, ...recording },
+      failure,
+    };
   }
 
   #createSearch(state: SweepState, recorder: Recorder, jobs: number): Sweep {

@@ -8,6 +8,7 @@ import { kill } from '../faults/kill.ts';
 import type { RecordedRequest } from './message-types.ts';
 import {
   listApplicationServices,
+  listClosedLinkPoints,
   listLinkPoints,
   listMessagePoints,
   listServicePoints,
@@ -246,6 +247,7 @@ it('makes of each trial a step that a scenario takes', () => {
     ...listMessagePoints(requests, LAYOUT).points,
     ...listServicePoints(requests, LAYOUT),
     ...listLinkPoints(requests, LAYOUT),
+    ...listClosedLinkPoints(requests, LAYOUT),
     ...listSyscallPoints('db', recording.fileCalls).points,
     ...listStartUpPoints('api', { ...recording, requests: requests.slice(1) }, [], LAYOUT).points,
   ]);

@@ -113,6 +113,7 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'até três requisições seguidas encontram o servidor ainda carregando',
   'up to three connections in a row are refused as too many':
     'até três conexões seguidas são recusadas por excesso',
+  'the open connections are closed': 'as conexões abertas são fechadas',
   'every connection is closed without a response, for {seconds} s':
     'toda conexão é fechada sem resposta, por {seconds} s',
   'the open connections go silent for ever, while new connections work':

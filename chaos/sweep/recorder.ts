@@ -12,6 +12,7 @@ import type { Call } from '../core/history/call.ts';
 import type { LinkConditionSelector } from '../core/link.ts';
 import { NotSteadyError } from '../core/run-context.ts';
 import type { RunContext } from '../core/run-context.ts';
+import { listFailedCheckers } from '../core/run/results.ts';
 import type { Run, RunResults } from '../core/run/results.ts';
 import { RUN_FILES } from '../core/run/run-directory.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
@@ -28,6 +29,7 @@ import type { SweepLimits } from './limits.ts';
 import type { RecordedRequest } from './message-types.ts';
 import {
   listApplicationServices,
+  listClosedLinkPoints,
   listLinkPoints,
   listMessagePoints,
   listServicePoints,
@@ -38,16 +40,20 @@ import {
 import type { FaultPoint, PointSelection } from './points.ts';
 import { PRIORITIES } from './project-pool.ts';
 import type { PooledProject, ProjectPool } from './project-pool.ts';
-import { findStrayFailure } from './run-evaluation.ts';
+import { collectEvidence, findStrayFailure } from './run-evaluation.ts';
 import { createRunOptions, findRunProblem, WARM_UP_MS } from './run-factory.ts';
 import type { SweepRunPlan, SweepRunSettings } from './run-factory.ts';
 import type { CleanRunProfile, StrayFailure, SweepState } from './state.ts';
+import type { RunFailure } from './trial-run.ts';
 
 /** The parts of a sweep's state that come from the run without faults. */
 export type Recording = Pick<
   SweepState,
   'profile' | 'points' | 'unrecordedServices' | 'callErrors' | 'omissions' | 'notes'
->;
+> & {
+  /** The failure that has followed when the lab closed all connections, or null if the project has survived that. */
+  readonly failure: RunFailure | null;
+};
 
 export interface RecorderOptions {
   readonly seed: number;
@@ -64,6 +70,15 @@ interface Observation {
   readonly profile: Omit<CleanRunProfile, 'needsNewProjects' | 'copyLimit'>;
 }
 
+/** What the second run has observed, in which the lab closes all connections. */
+interface HandshakeRecording {
+  /** How many copies of the project can run at once. The load is measured in this run, where nothing is traced. */
+  readonly copyLimit: number;
+  readonly failure: RunFailure | null;
+}
+
+/** The variant whose trial closes the connections of one link. */
+const DISCONNECT_VARIANT = 'disconnect';
 /** A recording lasts at least this long, which lets the timers of most projects fire twice. */
 const MIN_RECORDING_MS = 3_000;
 /** The system calls of a starting service are traced for this long. */
@@ -102,28 +117,35 @@ export class Recorder {
    *
    * @throws NotSteadyError if the project does not work without faults, or if its workload has no visible effect.
    */
-  recordProject(): Promise<Recording> {
-    const request = { choice: 'empty', priority: PRIORITIES.trial, signal: this.#settings.signal } as const;
-    return this.#pool.use(request, async (project) => {
+  async recordProject(): Promise<Recording> {
+    const request = { priority: PRIORITIES.trial, signal: this.#settings.signal };
+    const firstRun = await this.#pool.use({ ...request, choice: 'empty' }, async (project) => {
       const { observation, results } = await this.#observe(project);
       const notes = this.#checkWorkloadEffect(observation);
-      const needsNewProjects = await this.#dependsOnEmptyProject(project, results);
-
-      // Each run of a slow command opens its own connections, so their handshakes are known already.
-      const hasSlowCommand =
-        this.#settings.target.hasCommand === true && observation.profile.slowestCallMs > SLOW_COMMAND_MS;
-      const copyLimit = hasSlowCommand ? 1 : await this.#recordHandshakes(project, observation.requests);
-      project.isSpoilt = needsNewProjects;
-
-      const benefitsFromSnapshot = observation.profile.benefitsFromSnapshot && !needsNewProjects;
-      return {
-        ...this.#derivePoints(observation),
-        profile: { ...observation.profile, copyLimit, needsNewProjects, benefitsFromSnapshot },
-        unrecordedServices: [...listApplicationServices(observation.requests, this.#layout)],
-        callErrors: listErrorExamples(observation.calls).map((text) => ({ trial: null, text })),
-        notes,
-      };
+      project.isSpoilt = await this.#dependsOnEmptyProject(project, results);
+      return { observation, notes, needsNewProjects: project.isSpoilt };
     });
+    const { observation, notes, needsNewProjects } = firstRun;
+
+    // Each run of a slow command opens its own connections, so their handshakes are known already.
+    const hasSlowCommand =
+      this.#settings.target.hasCommand === true && observation.profile.slowestCallMs > SLOW_COMMAND_MS;
+    const { copyLimit, failure } = hasSlowCommand
+      ? { copyLimit: 1, failure: null }
+      : await this.#pool.use({ ...request, choice: 'any' }, (project) => {
+          project.isSpoilt = needsNewProjects;
+          return this.#recordHandshakes(project, observation);
+        });
+
+    const benefitsFromSnapshot = observation.profile.benefitsFromSnapshot && !needsNewProjects;
+    return {
+      ...this.#derivePoints(observation, failure),
+      profile: { ...observation.profile, copyLimit, needsNewProjects, benefitsFromSnapshot },
+      unrecordedServices: [...listApplicationServices(observation.requests, this.#layout)],
+      callErrors: listErrorExamples(observation.calls).map((text) => ({ trial: null, text })),
+      notes,
+      failure,
+    };
   }
 
   /** Records the first start of a service, and returns its fault points, or why the recording has failed. */
@@ -290,27 +312,53 @@ export class Recorder {
   }
 
   /**
-   * Appends the handshakes to `requests`. Closing the connections is a fault too, so a crash or lost data in
-   * this run prevents a PASS.
-   *
-   * @returns How many copies of the project can run at once. The load is measured here, where nothing is traced.
+   * Appends the handshakes to the observed requests. Closing the connections is a fault like any other, so this run has
+   * the checks and the limits of a trial.
    */
-  async #recordHandshakes(project: PooledProject, requests: RecordedRequest[]): Promise<number> {
+  async #recordHandshakes(
+    project: PooledProject,
+    { requests, profile }: Observation,
+  ): Promise<HandshakeRecording> {
+    const callLog = new CallLog();
     let copyLimit = 1;
+    let hasClosedConnections = false;
+    this.#settings.reportProgress('closing all connections to record their handshakes');
+
     const plan = this.#createPlan(async ({ lab: { cluster, time, signal, secrets } }) => {
       const handshakes: RecordedRequest[] = [];
       const recorder = createRequestRecorder(cluster, handshakes, { closesConnections: true });
       await recorder?.inject();
+      hasClosedConnections = true;
       const loadMeter = await LoadMeter.start(cluster as TargetCluster);
       await time.wait(MIN_RECORDING_MS, signal);
       copyLimit = await loadMeter.computeCopyLimit();
       requests.push(...redactRequests(handshakes, secrets));
       await recorder?.lift();
     });
-    const run = await this.#run(project, plan);
+    const run = await this.#run(project, {
+      ...plan,
+      description: 'all open connections are closed',
+      commonFields: this.#limits.createTrialFields(profile, { isLong: false }),
+      onOperation: (op) => callLog.add(op),
+    });
 
-    this.#reportStrayFailure(run, 'the lab closed all connections to record their handshakes');
-    return copyLimit;
+    const { results, directory } = run;
+    const points = hasClosedConnections ? listClosedLinkPoints(requests, this.#layout) : [];
+    if (results.verdict !== 'fail' || points.length === 0) {
+      this.#reportStrayFailure(run, 'the lab closed all connections to record their handshakes');
+      return { copyLimit, failure: null };
+    }
+
+    const { categories } = this.#limits;
+    const reportPath = path.join(directory, RUN_FILES.report);
+    const suspects = points.map((point) => ({ point, variant: DISCONNECT_VARIANT }));
+    const failure = {
+      evidence: collectEvidence({ results, reportPath, callLog }, categories),
+      failedCheckers: listFailedCheckers(results).toSorted(categories.compare),
+      suspects,
+      history: suspects,
+    };
+    return { copyLimit, failure };
   }
 
   /** @param situation Completes the sentence "This was seen when". */
@@ -321,13 +369,16 @@ export class Recorder {
     this.#options.onStrayFailure({ ...failure, text: `This was seen when ${situation}: ${failure.text}` });
   }
 
-  #derivePoints({ requests, fileCallsByNode }: Observation): Pick<Recording, 'points' | 'omissions'> {
+  #derivePoints(
+    { requests, fileCallsByNode }: Observation,
+    failure: RunFailure | null,
+  ): Pick<Recording, 'points' | 'omissions'> {
     const layout = this.#layout;
     const messages = listMessagePoints(requests, layout);
     const points = [
       ...messages.points,
       ...listServicePoints(requests, layout),
-      ...listLinkPoints(requests, layout),
+      ...(failure?.suspects.map(({ point }) => point) ?? listLinkPoints(requests, layout)),
     ];
 
     const omissions: string[] = [];

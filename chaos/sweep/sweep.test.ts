@@ -33,6 +33,28 @@ it('checks the damage of an error before another fault closes the connection', a
   expect(verdict).toBe('fail');
 });
 
+it('confirms a failure of the recording, and names the link whose closing causes it', async () => {
+  const points = ['api → cache', 'api → db'].map((name): FaultPoint => ({
+    kind: 'link',
+    name,
+    victim: 'db',
+    aim: {},
+    traits: ['failed-in-recording'],
+  }));
+  const suspects = points.map((point) => ({ point, variant: 'disconnect' }));
+  const evidence = { checker: 'recovery', symptom: 'recovery', subject: null, details: [], report: '' };
+  const model: ProjectModel = (history) => (history.at(-1) === 'disconnect api → db' ? 'recovery' : 'passed');
+
+  const { verdict, text } = await sweepModel(model, {
+    state: createSweepState(points),
+    isSelected: () => false,
+    recordingFailure: { evidence, failedCheckers: ['recovery'], suspects, history: suspects },
+  });
+
+  expect(verdict).toBe('fail');
+  expect(text).toContain('does not work again when the open connections are closed [api → db]');
+});
+
 describe('a sweep of a sound project', () => {
   it('runs each trial once on one project, and says what it has not checked', async () => {
     const { verdict, projects, text } = await sweepModel(SOUND_PROJECT);

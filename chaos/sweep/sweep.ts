@@ -145,15 +145,17 @@ export class Sweep {
   /**
    * Works until all trials have an outcome, the time is up, or the sweep gives up.
    *
+   * @param recordingFailure A failure that the recording has caused. It is examined first.
    * @throws The first error with which a run has rejected, once all other runs have ended.
    */
-  async run(): Promise<void> {
+  async run(recordingFailure: RunFailure | null = null): Promise<void> {
     const openFindings = this.#state.findings.filter((finding) => !finding.isExamined);
     for (const finding of openFindings) {
       // A measurement that was cut off, such as one failure in one run, says nothing about reliability.
       if (!isBug(finding)) finding.reproduction = null;
       this.#startTask(() => this.#confirm(finding));
     }
+    if (recordingFailure !== null) this.#startTask(() => this.#handleFailure(recordingFailure));
 
     for (;;) {
       while (this.#runningTasks.size < this.#options.jobs) {

@@ -23,6 +23,7 @@ const FINDINGS = {
   S14: /^No recovery: calls of s14.use keep failing when .*server/m,
   S16: /^Lost item: .* when (the response is lost \[app → server: SPOP|the service is killed \[app\])/m,
   S17: /^Crash: app exits when .* \[app: write \/data\/settings\]/m,
+  S18: /^No recovery: calls of s18.use keep failing when the open connections are closed \[app → server\]/m,
   S20: /^Crash: app exits when .* \[(app → server: GET \/(prices|rates)\/\*|server)\]/m,
 };
 
@@ -48,6 +49,9 @@ it.each(Object.entries(FINDINGS))('finds %s and names its fault', async (CASE, f
 });
 
 // Twins that use the same server share a project. The twin of S01 has another real bug, so it is left out.
-it.each(['S09,S14,S17,S20', 'S02,S06,S07,S10', 'S05,S13', 'S16'])('passes the twins of %s', async (CASE) => {
-  expect(await lab(0, SWEEP, { CASE })).toContain('verdict: PASS');
-});
+it.each(['S09,S14,S17,S20', 'S02,S06,S07,S10', 'S05,S13', 'S16', 'S18'])(
+  'passes the twins of %s',
+  async (CASE) => {
+    expect(await lab(0, SWEEP, { CASE })).toContain('verdict: PASS');
+  },
+);

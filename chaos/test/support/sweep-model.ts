@@ -16,7 +16,7 @@ import type { CleanRunProfile, SweepState } from '../../sweep/state.ts';
 import { formatSweepReport } from '../../sweep/sweep-report.ts';
 import { Sweep } from '../../sweep/sweep.ts';
 import type { SweepLoopOptions } from '../../sweep/sweep.ts';
-import type { TrialResult, TrialRunRequest, TrialRunResult } from '../../sweep/trial-run.ts';
+import type { RunFailure, TrialResult, TrialRunRequest, TrialRunResult } from '../../sweep/trial-run.ts';
 import { getTrialKey, SweepVariants } from '../../sweep/trials.ts';
 import type { Trial } from '../../sweep/trials.ts';
 import { callClaimsWorkload } from '../../workloads/calls.ts';
@@ -48,6 +48,7 @@ export const CLEAN_RUN_PROFILE: CleanRunProfile = {
 export type ProjectModel = (history: readonly string[], request: TrialRunRequest) => string;
 
 export interface ModelSweepOptions extends Partial<SweepLoopOptions> {
+  readonly recordingFailure?: RunFailure;
   /** The state to resume. By default, the sweep is new, and has the message points `a` to `e`. */
   readonly state?: SweepState;
   readonly acceptedPoints?: readonly string[];
@@ -75,7 +76,7 @@ export function createSweepState(points = Array.from('abcde', createMessagePoint
 
 /** Runs a sweep to its end. If a run rejects, the error is returned as `error`, as the command reports it too. */
 export async function sweepModel(model: ProjectModel, options: ModelSweepOptions = {}) {
-  const { state = createSweepState(), acceptedPoints = [], ...loopOptions } = options;
+  const { state = createSweepState(), acceptedPoints = [], recordingFailure, ...loopOptions } = options;
   const { baseline = new Baseline(), rotatesTrials = false } = loopOptions;
   const projects = new ModelledProjects(model);
   const progressLines: string[] = [];
@@ -98,7 +99,7 @@ export async function sweepModel(model: ProjectModel, options: ModelSweepOptions
     reportProgress: (line) => progressLines.push(line),
     ...loopOptions,
   });
-  const error = await sweep.run().catch((reason: unknown) => reason);
+  const error = await sweep.run(recordingFailure).catch((reason: unknown) => reason);
 
   const { trials, unrecordedServices, problems } = sweep;
   const progress = {
