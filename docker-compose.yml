@@ -9,7 +9,7 @@
 #   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:26, see docs/how-to/offline.md)
 #   AETHEL_TAG          tag of aethel/node (dev)
 #   AETHEL_PORTS        ports on 127.0.0.1, at least one per replica, such as 8000-8019. Podman takes no range (0: any)
-#   AETHEL_API_TOKEN    the bearer token that clients need for writes; default: a random one, which this prints:
+#   AETHEL_API_TOKEN    the bearer token that clients need for data; default: a random one, which this prints:
 #                       docker compose exec node aethel token show
 x-image: &image
   image: aethel/node:${AETHEL_TAG:-dev}
@@ -56,8 +56,7 @@ services:
       AETHEL_DISCOVERY_DNS: node
       AETHEL_STATE_SLOTS: /var/lib/aethel
       AETHEL_CLUSTER_KEY_FILE: /run/aethel/cluster.key
-      # The ports are published on 127.0.0.1 only, but other containers can reach the nodes too. Without the token they
-      # can read. AETHEL_API_READS=token closes reads, and so does a tokens file.
+      # Reads and writes need the token, because other containers and other users of this machine reach the nodes too.
       AETHEL_API_TOKEN_FILE: /run/aethel/api.token
       AETHEL_API_READS: ${AETHEL_API_READS:-}
       AETHEL_LOG_LEVEL: ${AETHEL_LOG_LEVEL:-info}

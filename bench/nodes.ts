@@ -62,6 +62,8 @@ const JSON_QUOTE_BYTES = 2;
 
 /** The shared secret that admits a node to the cluster. */
 const CLUSTER_KEY = randomBytes(32).toString('hex');
+/** The token with which the benchmarks read and write. */
+export const API_TOKEN = randomBytes(24).toString('hex');
 const LOG_FILE = 'node.log';
 const START_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 250;
@@ -147,6 +149,7 @@ export function spawnNode(build: NodeBuild, options: NodeOptions, sandbox: Sandb
       ...build.env,
       PATH: process.env['PATH'] ?? '',
       AETHEL_CLUSTER_KEY: CLUSTER_KEY,
+      AETHEL_API_TOKEN: API_TOKEN,
       AETHEL_HTTP_PORT: String(ports.http),
       AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${ports.p2p}`,
       AETHEL_STATE_DIR: join(directory, 'state'),
@@ -178,8 +181,13 @@ export function assertRunning(child: ChildProcess, directory: string): void {
  */
 export function toProcessClusterOptions(
   build: NodeBuild,
-): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> {
-  return { command: build.command, main: build.program, mainEnv: build.env };
+): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv' | 'env'> {
+  return {
+    command: build.command,
+    main: build.program,
+    mainEnv: build.env,
+    env: { AETHEL_API_TOKEN: API_TOKEN },
+  };
 }
 
 /** Creates a unique id for a run of the chaos lab. */
@@ -193,8 +201,7 @@ export function getNodeUrl(ports: NodePorts): string {
 
 /** Creates a client for the HTTP API of the node at this URL. The caller must close the client. */
 export function createNodeClient(url: string): HttpNodeClient {
-  const apiToken = null;
-  return new HttpNodeClient(() => url, apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
+  return new HttpNodeClient(() => url, API_TOKEN, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 /** Writes new records with random keys and values, in batches. */

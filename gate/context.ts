@@ -92,7 +92,7 @@ function createContext(runContext: RunContext, schedule: Schedule): GateContext 
     node,
     client: createNodeClient(cluster, node, cluster.apiToken),
   }));
-  const otherCallers = createOtherCallers(cluster);
+  const otherCallers = createOtherCallers(cluster, schedule);
 
   const observer = new StatusObserver(members, history, { everyMs: settings['status-every'], time });
   observer.start();
@@ -123,7 +123,15 @@ function createContext(runContext: RunContext, schedule: Schedule): GateContext 
   };
 }
 
-function createOtherCallers(cluster: OpenedCluster): readonly OtherCaller[] {
+/** Returns whether some nodes run another version during the faults of this schedule. */
+export function hasUpgradeFault(schedule: Schedule): boolean {
+  return schedule.steps.some((step) => step.do === 'fault' && step.spec.kind === 'upgrade');
+}
+
+function createOtherCallers(cluster: OpenedCluster, schedule: Schedule): readonly OtherCaller[] {
+  // An older release may allow reads without a token. The workload `requests` checks access after the upgrade.
+  if (hasUpgradeFault(schedule) && !cluster.bank) return [];
+
   // Callers that need extra HTTP headers are left out, because the public client library cannot send such headers.
   const callers = listCallers(cluster).filter(
     ({ token, headers }) => token !== cluster.apiToken && headers === undefined,

@@ -3,7 +3,7 @@
  *
  *     import { createNode } from 'aethel-lattice';
  *     const node = await createNode({ AETHEL_CLUSTER_KEY_FILE: 'cluster.key', AETHEL_STATE_DIR: 'state' });
- *     await fetch(`${node.url}/api/lattice/state/hello`);
+ *     await fetch(`${node.url}/api/lattice/state/hello`, { headers: { authorization: `Bearer ${node.apiToken}` } });
  *     await node.stop();
  *
  * Such a node takes its settings (docs/reference/settings.md) only from the argument of `createNode`. It ignores the
@@ -24,6 +24,11 @@ export interface LatticeNode {
   readonly url: string;
   /** The id by which the other members of the cluster know this node. */
   readonly peerId: string;
+  /**
+   * The bearer token with full access to the API: the configured token, or else the token that the node has created.
+   * It is null if the node has only a file of tokens, or no token because of `AETHEL_API_INSECURE`.
+   */
+  readonly apiToken: string | null;
   /** Stops the node. Resolves within five seconds, once all acknowledged writes are on disk and the node has ended. */
   stop(): Promise<void>;
 }
@@ -65,7 +70,12 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
     };
 
     await node.start();
-    return { url: formatBaseUrl(config.http.host, server.port), peerId: node.peerId, stop };
+    return {
+      url: formatBaseUrl(config.http.host, server.port),
+      peerId: node.peerId,
+      apiToken: node.getApiToken(),
+      stop,
+    };
   } catch (error) {
     await server.close();
     await logger.close();

@@ -32,12 +32,9 @@ import { createLicenceNotice } from './licences.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const USAGE = 'usage: npm run build -- [DIRECTORY] [--library]';
 const EXIT_USAGE = 2;
-/**
- * Matches the names of the files that a build writes, or that earlier versions of this script wrote. The name of a
- * chunk ends with a hash that esbuild adds.
- */
+/** Matches the names of the files that a build writes. The name of a chunk ends with a hash that esbuild adds. */
 const BUILD_OUTPUT_PATTERN =
-  /^(NOTICE|node_modules|(aethel-node|create-node|(verifying|writing)-worker|.+-[A-Z2-7]{8})\.mjs(\.map)?)$/;
+  /^(NOTICE|node_modules|(aethel-node|create-node|verifying-worker|.+-[A-Z2-7]{8})\.mjs(\.map)?)$/;
 /** The packages with native code, which are copied because they cannot be bundled. */
 const NATIVE_PACKAGES = ['fs-native-extensions', 'lmdb', 'sodium-native'];
 /**

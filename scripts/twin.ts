@@ -74,7 +74,8 @@ async function runTwin(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number
 
     if (!args.once) return await printStatusUntilInterrupted(settings, children, interrupt.signal);
 
-    const result = await checkReplication(settings, children, interrupt.signal);
+    const apiTokens = await Promise.all([settings.a, settings.b].map(findApiToken));
+    const result = await checkReplication(settings, apiTokens, children, interrupt.signal);
     if (!result.ok) {
       console.log(`The check failed: ${result.reason}. See the logs of the nodes.`);
       return EXIT_FAILED;
@@ -296,6 +297,15 @@ function formatStatusLine(view: ClusterView): string {
   return [`${elapsedText} · ${rootsText}`, ...nodeTexts].join(' | ');
 }
 
+/** Returns the API token of a node that has started, or null if the node has no token with full access. */
+function findApiToken(node: NodeSettings): Promise<string | null> {
+  return NodeProcess.runCommand(REPOSITORY_ROOT, ['token', 'show'], { AETHEL_ENV_FILE: node.file }).then(
+    (output) => output.trim(),
+    () => null,
+  );
+}
+
+/** Creates a client for the node's status, which needs no token. */
 function createClient(node: NodeSettings): HttpNodeClient {
   const apiToken = null;
   return new HttpNodeClient(() => getNodeUrl(node), apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });

@@ -5,7 +5,7 @@
  * write a moment later. With the query parameter `w=majority`, the write must first be on three disks, which is the
  * guarantee that etcd gives.
  */
-import { startNodes, type NodeBuild, type ClusterOptions } from '../nodes.ts';
+import { API_TOKEN, startNodes, type NodeBuild, type ClusterOptions } from '../nodes.ts';
 import type { Sandbox } from '../sandbox.ts';
 import {
   getElementAt,
@@ -31,7 +31,9 @@ export async function startAethel(
   const nodes = await startNodes(build, SERVER_COUNT, sandbox, options);
 
   const createHandle = (writeQuery: string): ClusterUnderTest => {
-    const pools = nodes.map(({ ports }) => new HttpPool(ports.http));
+    const pools = nodes.map(
+      ({ ports }) => new HttpPool(ports.http, { authorization: `Bearer ${API_TOKEN}` }),
+    );
     return {
       name: `aethel${writeQuery}`,
       servers: nodes.map(({ child }) => child),

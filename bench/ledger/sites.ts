@@ -6,7 +6,7 @@
  * nodes that decide its payments by majority. The processes connect to their witnesses directly, without a proxy.
  */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
@@ -14,6 +14,7 @@ import { poll } from '../../chaos/core/util/poll.ts';
 import type { AccountsReport } from '../../gate/ledger/ledger-process.ts';
 import { THIS_CHECKOUT } from '../build.ts';
 import { getSuccessBody, HttpPool } from '../cluster/http-pool.ts';
+import { API_TOKEN } from '../nodes.ts';
 import { stopProcess, type Sandbox } from '../sandbox.ts';
 import {
   ACCOUNTS,
@@ -62,6 +63,8 @@ export async function startSites(
   const program = join(checkout, 'ledger/main.ts');
   const directory = sandbox.createDirectory('ledger');
   await initializeLedger(program, directory, nodeUrls, sandbox.signal);
+  const nodeTokenFile = join(directory, 'lattice.token');
+  writeFileSync(nodeTokenFile, API_TOKEN, { mode: 0o600 });
 
   const apiToken = readFileSync(join(directory, 'north', 'token'), 'utf8').trim();
   const headers = { authorization: `Bearer ${apiToken}` };
@@ -74,7 +77,7 @@ export async function startSites(
     const reachableWitnessCount = isPartitioned && side === 'north' ? 2 : 3;
     const witnessUrls = listWitnessUrls(side, nodeUrls).slice(0, reachableWitnessCount);
 
-    const siteArgs = ['--dir', join(directory, side), '--site', side];
+    const siteArgs = ['--dir', join(directory, side), '--site', side, '--lattice-token-file', nodeTokenFile];
     const networkArgs = ['--port', `${port}`, '--nodes', ...witnessUrls];
     const child = spawn(process.execPath, [program, 'serve', ...siteArgs, ...networkArgs], {
       stdio: ['ignore', 'ignore', 'inherit'],

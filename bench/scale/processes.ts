@@ -11,7 +11,7 @@ import { readFileSync } from 'node:fs';
 import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { buildNode } from '../build.ts';
 import { assertNftablesUsable, installTable } from '../nft-table.ts';
-import { reservePorts, spawnNode, getNodeUrl, type NodePorts } from '../nodes.ts';
+import { API_TOKEN, reservePorts, spawnNode, getNodeUrl, type NodePorts } from '../nodes.ts';
 import { readProcessCpuMs } from '../process-stats.ts';
 import { stopProcess } from '../sandbox.ts';
 import {
@@ -42,7 +42,7 @@ export async function createProcessFleet(options: FleetOptions): Promise<Fleet> 
     const getPid = (): number | undefined => childByPorts.get(ports)?.pid;
 
     return {
-      client: new HttpNodeClient(() => getNodeUrl(ports), null, CLIENT_OPTIONS),
+      client: new HttpNodeClient(() => getNodeUrl(ports), API_TOKEN, CLIENT_OPTIONS),
       start: async () => {
         // A node joins the cluster by contacting its seeds. Only started nodes are seeds, as in a cluster in
         // containers.

@@ -106,9 +106,12 @@ class NodeWatcher {
 
   /** Reads the node's stream of server-sent events, and reconnects whenever the stream ends. */
   async followEvents(signal: AbortSignal): Promise<void> {
+    const { apiToken } = this.#dependencies.cluster;
+    const headers = apiToken === null ? {} : { authorization: `Bearer ${apiToken}` };
+
     while (!signal.aborted) {
       try {
-        const response = await fetch(`${this.#node.url}/api/lattice/events`, { signal });
+        const response = await fetch(`${this.#node.url}/api/lattice/events`, { headers, signal });
         if (response.ok && response.body !== null) {
           for await (const { name, data } of readSse(response.body)) {
             if (name === 'snapshot') this.#handleSnapshot(data);

@@ -15,9 +15,8 @@ const MAX_NORMAL_MULTIPLIER = 2;
 export const auditHealth: AuditPart = (context) =>
   pollEachMember(context, async ({ client }) => {
     const status = await client.fetchStatus();
-    // A node of version 2.0 does not report its multiplier. A simulated node reports no conditions, which are the
-    // problems that a node has detected itself.
-    const multiplier = status.local_health ?? 1;
+    const multiplier = status.local_health;
+    // A simulated node reports no conditions, which are the problems that a node has detected itself.
     const conditions = status.conditions ?? [];
 
     const blockingCondition = conditions.find((condition) => condition.blocks_readiness);

@@ -43,17 +43,15 @@ function auditLinksFrom(
   member: Member,
   healedAt: number,
 ): Promise<readonly AuditProblem[]> {
-  const { history, observer } = context;
-  // Nodes of version 2.0 cannot be made to poll immediately. They are recognised by a status without `local_health`.
-  const canTriggerPolls = observer.findLatest(member.node.name)?.status.local_health !== undefined;
+  const { history } = context;
   // Only a contact after these times counts. For HTTP, the contact must come from a poll that is triggered below,
   // because an earlier contact may have been started by the peer.
-  const contactRequiredSince = { p2p: healedAt, http: canTriggerPolls ? history.now() : healedAt };
+  const contactRequiredSince = { p2p: healedAt, http: history.now() };
   let lastTriggeredAt = -Infinity;
 
   // `pollMember` repeats this check until the check returns null instead of a problem, or the time is up.
   return pollMember(context, member, async ({ client }) => {
-    if (canTriggerPolls && history.now() - lastTriggeredAt >= POLL_RETRY_INTERVAL_MS) {
+    if (history.now() - lastTriggeredAt >= POLL_RETRY_INTERVAL_MS) {
       lastTriggeredAt = history.now();
       // The mode null lets the node choose its lung itself. As a side effect, the node polls all members at once.
       await client.forceMode(null);

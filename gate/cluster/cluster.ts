@@ -15,7 +15,7 @@ import type { ClusterCpuTimes } from './cpu-times.ts';
 
 export interface LatticeCluster extends Cluster {
   readonly nodes: readonly LatticeNode[];
-  /** The bearer token for writes, or null if clients on the same machine may write without a token. */
+  /** The bearer token for reads and writes, or null if the nodes need none. */
   readonly apiToken: string | null;
   /**
    * The credentials of the hardened set-up that we recommend to banks (./bank.ts). The field is absent or null in the

@@ -20,31 +20,36 @@ export interface Caller {
 }
 
 /**
- * A permission that a request needs. Every role grants `status`. `read:` and `write:` are followed by a key or a key
+ * A permission that a request needs. Every role of a token grants `metrics` and `root`, which stands for
+ * the signed root and the log of commits. `read:` and `write:` are followed by a key or a key
  * prefix, and an empty prefix stands for all keys.
  */
-export type AccessRight = 'status' | 'operate' | `${'read' | 'write'}:${string}`;
+export type AccessRight = 'metrics' | 'root' | 'operate' | `${'read' | 'write'}:${string}`;
 
 /** These roles grant every right, because `write` includes `read`. */
 const FULL_ACCESS_ROLES = ['write', 'operate'];
-/** A node that has no tokens trusts requests from its own machine. This header makes a request look remote. */
-const REMOTE_CLIENT_HEADERS = { 'x-forwarded-for': '192.0.2.1' };
+/** The routes that need no token, besides the API's documents. */
+const PUBLIC_ROUTES = ['getHealth', 'getReadiness', 'getStatus', 'getIdentity', 'listNodes'];
 
 /** Lists the authorised and unauthorised callers for a cluster. The first caller has every right. */
 export function listCallers({
   apiToken,
   bank,
 }: Pick<LatticeCluster, 'apiToken' | 'bank'>): readonly Caller[] {
-  // `bank` is set if the cluster runs with the strict security settings of a bank. Even reads then need a token.
-  const publicRoles = bank ? [] : ['read'];
+  // Nodes without a token let everybody do everything, so there is no access control to check.
+  if (apiToken === null) return [{ name: 'any client', token: null, roles: FULL_ACCESS_ROLES }];
+
+  // `bank` is set if the cluster runs with the strict security settings of a bank, which has tokens with roles.
   const validTokens = bank?.tokens ?? [{ token: apiToken, roles: FULL_ACCESS_ROLES }];
   // The wrong token differs from the valid token only in its last eight characters.
-  const wrongToken = `${(apiToken ?? '').slice(0, -8)}AAAAAAAA`;
+  const wrongToken = `${apiToken.slice(0, -8)}AAAAAAAA`;
+  // Only a bank closes its metrics.
+  const publicRoles = bank ? [] : ['metrics'];
 
-  const callers: Caller[] = [
+  return [
     ...validTokens.map(({ token, roles }) => ({ name: roles.join(' and '), token, roles })),
-    { name: 'a stranger', token: null, headers: REMOTE_CLIENT_HEADERS, roles: publicRoles },
-    { name: 'a wrong token', token: wrongToken, headers: REMOTE_CLIENT_HEADERS, roles: publicRoles },
+    { name: 'a client without a token', token: null, roles: publicRoles },
+    { name: 'a wrong token', token: wrongToken, roles: publicRoles },
     {
       name: 'a foreign web page',
       token: null,
@@ -52,9 +57,6 @@ export function listCallers({
       roles: publicRoles,
     },
   ];
-  if (apiToken !== null)
-    callers.push({ name: 'a local client without a token', token: null, roles: publicRoles });
-  return callers;
 }
 
 /**
@@ -71,14 +73,15 @@ export function listRequiredRights({
   const queryString = path.split('?')[1];
   const query = new URLSearchParams(queryString);
 
-  const isPublic = tag === 'Documents' || route === 'getHealth' || route === 'getReadiness';
+  const isPublic = tag === 'Documents' || PUBLIC_ROUTES.includes(route);
   if (isPublic) return [];
+  if (route === 'getMetrics') return ['metrics'];
   if (tag === 'Operators') return route === 'backUp' ? ['operate', 'read:'] : ['operate'];
   // An event may mention any key, so the event stream needs the right to read all keys.
   if (route === 'followEvents') return ['read:'];
 
   const isStateSummary = route === 'getState' && !query.has('entries');
-  if (tag !== 'Keys' || isStateSummary) return ['status'];
+  if (tag !== 'Keys' || isStateSummary) return ['root'];
 
   // Generated requests use keys under `SAMPLE_PREFIX`. Some writes instead use a key outside that prefix.
   if (method === 'GET' || method === 'HEAD') {
@@ -95,7 +98,8 @@ export function listRequiredRights({
 
 /** Returns whether one of the caller's roles grants the right. */
 export function hasRight({ roles }: Caller, right: AccessRight): boolean {
-  if (right === 'status') return roles.length > 0;
+  if (right === 'metrics') return roles.length > 0;
+  if (right === 'root') return roles.some((role) => role !== 'metrics');
 
   const [neededAction, key = ''] = right.split(':');
   return roles.some((role) => {

@@ -17,7 +17,8 @@ import type { Member } from '../member.ts';
 import { generateRequests } from './request-generator.ts';
 import type { GeneratedRequest } from './request-generator.ts';
 
-const STATUS_PATH = '/api/lattice/p2p/status';
+/** A short read that needs a token. */
+const ROOT_PATH = '/api/lattice/state';
 
 interface EventStream {
   readonly description: string;
@@ -39,7 +40,7 @@ export async function testTokenRevocation(context: GateContext, member: Member):
   const headers = { authorization: `Bearer ${token}` };
 
   const fetchHttpStatus = async (): Promise<string | null> => {
-    const response = await sendProbeRequest(context, member, STATUS_PATH, { headers });
+    const response = await sendProbeRequest(context, member, ROOT_PATH, { headers });
     return response.status;
   };
   // The node needs a moment to notice that a token was added or revoked. A timeout is no error here, because the status
@@ -97,7 +98,7 @@ class StreamConnections {
 
     const pendingStreams = streamRequests.flatMap((request) => [
       this.#openStream(request, []),
-      this.#openStream(request, [STATUS_PATH]),
+      this.#openStream(request, [ROOT_PATH]),
     ]);
     return Promise.all(pendingStreams);
   }

@@ -10,7 +10,7 @@ import type { Checker, WorkloadClients, TargetWorkload } from 'aethel-chaos/plug
 import { waitForAll } from '../util/errors.ts';
 import { pickOne } from '../util/random.ts';
 import { poll } from '../util/poll.ts';
-import { getOrCreateContext } from '../context.ts';
+import { getOrCreateContext, hasUpgradeFault } from '../context.ts';
 import type { GateContext } from '../context.ts';
 import { LoopGroup } from '../loops.ts';
 import { createProbeChecker } from '../lungs/checkers/probe-checkers.ts';
@@ -47,8 +47,7 @@ export const requestsWorkload: TargetWorkload = {
   open(lab, schedule) {
     // Simulated nodes have no HTTP API.
     if (lab.cluster.backend === 'simulated') return null;
-    const mixesVersions = schedule.steps.some((step) => step.do === 'fault' && step.spec.kind === 'upgrade');
-    return createClients(getOrCreateContext(lab, schedule), mixesVersions);
+    return createClients(getOrCreateContext(lab, schedule), hasUpgradeFault(schedule));
   },
 };
 

@@ -28,6 +28,7 @@ class Lattice extends FakeLattice {
 }
 
 const bank = new BankSetup();
+const SINGLE_TOKEN = 'the-only-token-of-the-cluster';
 const PASSED = { 'bad-input': 'pass P7', 'write-access': 'pass P6', 'read-access': 'pass P10' };
 
 it('generates a valid and an invalid request for every route', () => {
@@ -41,8 +42,9 @@ it('passes the API of a bank', async () => {
   expect(await verdictsOf(bank)).toEqual(PASSED);
 });
 
-it('says nothing about privacy where reads are open', async () => {
-  expect(await verdictsOf(null)).toEqual({ ...PASSED, 'read-access': 'pass ' });
+it('passes the API with a single token, and fails it if reads need no token', async () => {
+  expect(await verdictsOf(null)).toEqual(PASSED);
+  expect(await verdictsOf(null, { readsNeedToken: false })).toEqual({ ...PASSED, 'read-access': 'fail P10' });
 });
 
 it('fails open reads in a bank, and a wrong limit', async () => {
@@ -63,7 +65,7 @@ it('fails a refused write that changes a key, and leaves a route without an answ
     next();
   };
   const verdicts = await verdictsOf(null, {}, { api, extensions: [bug] });
-  expect(verdicts).toEqual({ ...PASSED, 'write-access': 'fail P6', 'read-access': 'unknown ' });
+  expect(verdicts).toEqual({ ...PASSED, 'write-access': 'fail P6', 'read-access': 'unknown P10' });
 });
 
 async function verdictsOf(
@@ -78,12 +80,13 @@ async function verdictsOf(
     readTokens(file, { reportProblem: () => undefined, reportWarning: () => undefined }, realFileSystem);
   const server = apiServer(modules, {
     apiTokens,
-    readsNeedToken: secured !== null,
+    apiToken: secured === null ? SINGLE_TOKEN : null,
+    metricsNeedToken: secured !== null,
     maxLongPollMs: 1,
     ...options,
   });
   const port = await server.listen();
-  const apiToken = secured?.apiToken ?? null;
+  const apiToken = secured?.apiToken ?? SINGLE_TOKEN;
   const client = new HttpNodeClient(() => `http://127.0.0.1:${port}`, apiToken, { timeoutMs: 10_000 });
   const pass = new RequestPass(listCallers({ apiToken, bank: secured }), createSeededRandom(1));
   const checkers = new CheckerSet(REQUEST_CHECKERS, ['a']);

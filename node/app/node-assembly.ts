@@ -11,7 +11,9 @@
  * 4. Create the health checks (conditions.ts) and the HTTP API.
  */
 import { join } from 'node:path';
+import { hasConfiguredToken } from '../config/access.ts';
 import type { Config } from '../config/config.ts';
+import { ensureOwnToken } from '../config/own-token.ts';
 import { createHealthChecks, type HealthCheckDependencies } from './conditions.ts';
 import { createLungs, type Lungs } from './lungs.ts';
 import { systemClock as clock } from '../system/clock.ts';
@@ -80,6 +82,8 @@ export interface AssembledNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<L
   /** Appends an administrative action to the audit log. */
   readonly recordOperatorAction: (action: OperatorAction) => void;
   readonly peerId: NodeId;
+  /** Returns the token with full access to the API, or null if the node has no such token. */
+  readonly getApiToken: () => string | null;
 }
 
 /**
@@ -258,7 +262,12 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
   });
   const conditionWatch: ConditionWatch = new ConditionWatch({ clock, logger }, healthChecks);
 
+  const ownToken = ensureOwnToken(config, logger);
+  // A token that a reload adds to the settings replaces the node's own token.
+  const getApiToken = (): string | null =>
+    hasConfiguredToken(settings.config) ? settings.config.api.token : ownToken;
   const app = createHttpApp(state, lungs, {
+    getApiToken,
     api: instrumentApi(api, metrics, traces),
     metrics,
     logger,
@@ -305,6 +314,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
 
   return {
     peerId: identity.id,
+    getApiToken,
     start: async () => {
       const lifecycleStart = lifecycle.start();
       // The operator has cancelled the recovery of lost records by creating the file `accept-loss`.
@@ -510,7 +520,8 @@ async function changeKeysAtFailpoints(
   await reachFailpoint('after-key-change');
 }
 
-interface HttpAppDependencies extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {
+interface HttpAppDependencies
+  extends Pick<NodeHost, 'logger' | 'settings' | 'server'>, Pick<AssembledNode, 'getApiToken'> {
   readonly traces: Traces | null;
   readonly auditLog: AuditLog;
   readonly api: LatticeApi;
@@ -556,12 +567,11 @@ function createHttpApp(state: NodeState, lungs: Lungs, dependencies: HttpAppDepe
     // The options that a reload can change are getters.
     {
       get apiToken() {
-        return settings.config.api.token;
+        return dependencies.getApiToken();
       },
       get apiTokens() {
         return settings.config.api.tokens;
       },
-      insecure: config.api.insecure,
       get readsNeedToken() {
         return settings.config.api.closedReads;
       },

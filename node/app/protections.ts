@@ -8,6 +8,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { hasConfiguredToken } from '../config/access.ts';
 import type { Config } from '../config/config.ts';
 import { getErrorMessage } from '../errors.ts';
 import type { Logger } from '../ports.ts';
@@ -18,7 +19,7 @@ import { createFile, replaceFile } from '../system/files.ts';
  * so they must not change.
  */
 const PROTECTIONS: Readonly<Record<string, (config: Config) => boolean>> = {
-  'a token for writes': ({ api }) => api.token !== null || api.tokens !== null,
+  'a token for writes': hasConfiguredToken,
   'a tokens file': ({ api }) => api.tokens !== null,
   // "Closed" means that access needs credentials.
   'closed reads': ({ api }) => api.closedReads,

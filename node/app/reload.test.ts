@@ -38,8 +38,9 @@ it.each([
   ['AETHEL_API_INSECURE', 'true'],
   ['NO_PROXY', '*'],
 ])('leaves %s as it is and says that it needs a restart', (name, value) => {
-  const running = read({});
-  const plan = planReload(running, read({ [name]: value }));
+  const token = { AETHEL_API_TOKEN: 'the-token-of-before' };
+  const running = read(token);
+  const plan = planReload(running, read({ ...token, [name]: value }));
   expect(plan.config).toEqual(running);
   expect(plan.appliedNames).toEqual([]);
   expect(plan.namesNeedingRestart).toEqual([name]);
@@ -53,7 +54,7 @@ it('does not open writes because a token is gone', () => {
 });
 
 it('closes reads at once, but opens them only with a restart', () => {
-  const open = read({ AETHEL_API_TOKEN: 'the-token-of-before' });
+  const open = read({ AETHEL_API_TOKEN: 'the-token-of-before', AETHEL_API_READS: 'open' });
   const closed = read({ AETHEL_API_TOKEN: 'the-token-of-before', AETHEL_API_READS: 'token' });
   const names = ['AETHEL_API_READS', 'AETHEL_API_METRICS'];
   expect(planReload(open, closed)).toMatchObject({ appliedNames: names, namesNeedingRestart: [] });

@@ -211,7 +211,9 @@ export class NodeClient {
 
     // The node's own advice is about HTTP headers, which the user of this program cannot set.
     const isUnauthorized = status === 401;
-    const tokenAdvice = 'To send a token with this command, set AETHEL_API_TOKEN or pass --token-file.';
+    const tokenAdvice =
+      'To send a token with this command, set AETHEL_API_TOKEN or pass --token-file. A node without a configured ' +
+      'token keeps its own in the file api.token of its state directory.';
     return new RefusedError(isUnauthorized ? `${message} ${tokenAdvice}` : message, status);
   }
 

@@ -14,7 +14,6 @@ type PeerStatus = StatusResponse['peers'][number];
 /** The cells of one line of a table. */
 type TableRow = readonly string[];
 
-const STATUS_BAD_REQUEST = 400;
 const STATUS_UNAVAILABLE = 503;
 
 export const NODE_COMMANDS: readonly Command[] = [
@@ -67,15 +66,8 @@ export async function fetchNodeStatus(client: NodeClient): Promise<StatusRespons
   return JSON.parse(response.text) as StatusResponse;
 }
 
-/**
- * Fetches the status with the complete list of members. Nodes of versions 1.0 and 2.0 reject the parameter `members`.
- * For those, this returns the ordinary status, whose list of members may be incomplete.
- */
 async function fetchStatusWithAllMembers(client: NodeClient): Promise<StatusResponse> {
-  const response = await client.request('/api/lattice/p2p/status?members=all', {
-    expectedStatuses: [STATUS_BAD_REQUEST],
-  });
-  if (response.status === STATUS_BAD_REQUEST) return fetchNodeStatus(client);
+  const response = await client.request('/api/lattice/p2p/status?members=all');
   return JSON.parse(response.text) as StatusResponse;
 }
 
@@ -116,15 +108,13 @@ function formatStatus(status: StatusResponse): string {
 /** Formats the output of `aethel members`: a table with this node, its peers, and all other members that it knows. */
 function formatMembers(status: StatusResponse): string {
   const absentMembers = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
-  // Older nodes do not report which members count. `countingIds` is then undefined.
-  const countingList = status.members?.counting;
-  const countingIds = countingList === undefined ? undefined : new Set(countingList);
+  const countingIds = new Set(status.members?.counting);
 
   const describeCounting = (peerId: string): string => {
     // An absent (offline) member keeps counting until `counts_until`, which becomes null once that time is over.
     // `countsUntilMs` is undefined if the member is not absent.
     const countsUntilMs = absentMembers.get(peerId)?.counts_until;
-    if (countsUntilMs === null || countingIds?.has(peerId) === false) return 'no';
+    if (countsUntilMs === null || !countingIds.has(peerId)) return 'no';
     return countsUntilMs === undefined ? 'yes' : `until ${formatIsoTime(countsUntilMs)}`;
   };
 
@@ -151,7 +141,7 @@ function formatMembers(status: StatusResponse): string {
   }
 
   // The last rows list the members to which the node has no connection. In a large cluster, that is most members.
-  const unconnectedIds = new Set([...(countingIds ?? []), ...absentMembers.keys()]);
+  const unconnectedIds = new Set([...countingIds, ...absentMembers.keys()]);
   for (const peer of status.peers) unconnectedIds.delete(peer.peer_id);
   for (const peerId of unconnectedIds) addRow([peerId, '-', '-', '-', 'unknown', describeCounting(peerId)]);
 

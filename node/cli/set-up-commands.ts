@@ -13,6 +13,7 @@ import { ensureKeyFile } from './keygen.ts';
 import { changeMembership, initOperator } from './operator.ts';
 import type { MemberAction } from '../protocol/members/certificate.ts';
 import type { CommandContext, Command } from './command.ts';
+import { findOwnToken } from './settings.ts';
 
 const OPERATOR_OPTION: readonly [string, string] = [
   '--operator <dir>',
@@ -77,14 +78,14 @@ export const SET_UP_COMMANDS: readonly Command[] = [
   createKeyCommand('remove', 'key change, step 3 of 3: remove the cluster key that is not in use'),
   {
     name: 'token show',
-    summary: 'print the full-access API token, from AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE',
+    summary: 'print the full-access API token: the configured one, or the one that the node has created',
     examples: ['TOKEN=$(docker compose exec node aethel token show)'],
     run: async (context) => {
-      const { apiToken } = inspectConfig(process.env, realFileSystem);
+      const apiToken = inspectConfig(process.env, realFileSystem).apiToken ?? findOwnToken();
       if (apiToken === null)
         throw new CommandError(
-          'no valid token is set in AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE; run this command ' +
-            'with the settings of the node, for example in its container',
+          'no valid token is set in AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE, and the state directory has ' +
+            'none; run this command with the settings of the node, for example in its container',
         );
 
       context.printResult(apiToken, { token: apiToken });

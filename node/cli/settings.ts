@@ -2,15 +2,36 @@
  * Lets a command read single settings of the node on this machine, from the environment and the `.env` file. Unlike a
  * node, a command does not need all settings to be valid.
  */
+import { existsSync } from 'node:fs';
 import { realFileSystem } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
-import { CommandError, formatConfigProblem, type ConfigProblem } from '../errors.ts';
+import { getOwnTokenFile, readOwnToken } from '../config/own-token.ts';
+import { CommandError, getErrorMessage, formatConfigProblem, type ConfigProblem } from '../errors.ts';
 
 /** Returns the value that a node would use if it started here, or null if that value is unset or is not a string. */
 export function readLocalSetting(name: `AETHEL_${string}`): string | null {
   const { settings } = inspectConfig(process.env, realFileSystem);
   const value = settings.find((setting) => setting.name === name)?.value;
   return typeof value === 'string' ? value : null;
+}
+
+/**
+ * Returns the token that the node on this machine has created for itself. Returns null if there is none, or if this
+ * user cannot open the state directory.
+ *
+ * @throws CommandError if the token's file cannot be used.
+ */
+export function findOwnToken(): string | null {
+  const stateDir = readLocalSetting('AETHEL_STATE_DIR');
+  // A node with a file of tokens no longer accepts the token of its earlier starts.
+  if (stateDir === null || readLocalSetting('AETHEL_API_TOKENS_FILE') !== null) return null;
+
+  const file = getOwnTokenFile({ stateDir, stateSlots: readLocalSetting('AETHEL_STATE_SLOTS') });
+  try {
+    return existsSync(file) ? readOwnToken(file) : null;
+  } catch (error) {
+    throw new CommandError(getErrorMessage(error));
+  }
 }
 
 /**

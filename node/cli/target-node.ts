@@ -11,14 +11,18 @@ import { inspectConfig, type ConfigInspection } from '../config/config.ts';
 import { realFileSystem } from '../config/exposure.ts';
 import { redactValue, describeUnreadableSecretFile } from '../config/values.ts';
 import { getErrorCode, CommandError, EXIT_CODE, formatConfigProblem } from '../errors.ts';
+import { isLoopbackAddress } from '../http/auth/host-names.ts';
 import type { CommandContext, Command } from './command.ts';
 import { NodeClient } from './node-client.ts';
-import { assertValidSettings } from './settings.ts';
+import { assertValidSettings, findOwnToken } from './settings.ts';
 
 /** The options that every command accepts if it contacts a node. */
 export const TARGET_NODE_OPTIONS: NonNullable<Command['options']> = [
   ['--at <url>', 'the URL of the node; default: the node that the local settings describe'],
-  ['--token-file <file>', 'a file with the API token; default: AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE'],
+  [
+    '--token-file <file>',
+    'a file with the API token; default: AETHEL_API_TOKEN(_FILE), or the local node’s own token',
+  ],
   [
     '--ca-file <file>',
     'the certificate authority that signed the node’s certificate; default: AETHEL_CLI_CA_FILE',
@@ -52,10 +56,13 @@ const CLIENT_CERTIFICATE_FILE: PemFileSource = {
  */
 export function createNodeClient(getOption: CommandContext['getOption']): NodeClient {
   const inspection = inspectConfig(process.env, realFileSystem);
-  const token = readToken(getOption('token-file'), inspection);
-
   const urlOption = getOption('at');
   const url = urlOption === undefined ? getLocalNodeUrl(inspection) : parseUrlOption(urlOption);
+
+  // The token that the local node has created is valid only here, and must not reach another machine.
+  const token =
+    readToken(getOption('token-file'), inspection) ??
+    (isOnThisMachine(url, inspection) ? findOwnToken() : null);
 
   // A command may also contact the node's peers. If the settings show that the cluster uses TLS, the command therefore
   // needs the certificates even with an `http:` URL.
@@ -91,6 +98,12 @@ function readToken(tokenFile: string | undefined, inspection: ConfigInspection):
   return inspection.apiToken;
 }
 
+function isOnThisMachine(url: string, inspection: ConfigInspection): boolean {
+  const host = URL.parse(url)?.hostname;
+  const localNodeHost = toUrlHost(getSettingText(inspection, 'AETHEL_HTTP_HOST')).toLowerCase();
+  return host === localNodeHost || host === 'localhost' || host === '[::1]' || isLoopbackAddress(host);
+}
+
 function getLocalNodeUrl(inspection: ConfigInspection): string {
   assertValidSettings('AETHEL_HTTP_HOST', 'AETHEL_HTTP_PORT');
   const host = toUrlHost(getSettingText(inspection, 'AETHEL_HTTP_HOST'));
@@ -100,7 +113,7 @@ function getLocalNodeUrl(inspection: ConfigInspection): string {
 
 /**
  * Converts the address on which a node listens to the host part of a URL. A node that listens on all addresses is
- * contacted over the loopback interface, where clients may write without a token.
+ * contacted over the loopback interface.
  */
 function toUrlHost(listenHost: string): string {
   if (listenHost === '0.0.0.0') return '127.0.0.1';

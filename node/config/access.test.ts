@@ -10,13 +10,19 @@ const LIST = { AETHEL_API_TOKENS_FILE: 'api.tokens' };
 const ONE = { AETHEL_API_TOKEN: 'f1c9-7ab2-44de-90b3' };
 const all = 'everybody';
 const some = 'clients with a token';
-const near = 'clients on this machine';
+const INSECURE = { AETHEL_API_INSECURE: 'true' };
 
 it.each<[string, Env, readonly (string | undefined)[]]>([
-  ['lets this machine write, and everybody read', {}, [all, all, near]],
-  ['lets everybody write where that is wanted', { AETHEL_API_INSECURE: 'true' }, [all, all, all]],
-  ['needs the one token for writes only', ONE, [all, all, some]],
-  ['needs it for reads on demand', { ...ONE, AETHEL_API_READS: 'token' }, [some, some, some]],
+  ['needs a token for data by default', {}, [some, all, some]],
+  ['lets everybody in where that is wanted', INSECURE, [all, all, all]],
+  ['needs the configured token for data', ONE, [some, all, some]],
+  ['needs the configured token even when insecure', { ...ONE, ...INSECURE }, [some, all, some]],
+  [
+    'closes the metrics too if reads are closed explicitly',
+    { AETHEL_API_READS: 'token' },
+    [some, some, some],
+  ],
+  ['needs a token for writes if only reads are opened', { AETHEL_API_READS: 'open' }, [all, all, some]],
   ['needs tokens for everything where there is a list of them', LIST, [some, some, some]],
   ['leaves reads open on demand', { ...LIST, AETHEL_API_READS: 'open' }, [all, all, some]],
   ['leaves metrics open on demand', { ...LIST, AETHEL_API_METRICS: 'open' }, [some, all, some]],
@@ -25,16 +31,18 @@ it.each<[string, Env, readonly (string | undefined)[]]>([
 });
 
 it.each(['AETHEL_API_READS', 'AETHEL_API_METRICS'])('refuses %s=token where nobody has one', (name) => {
-  expect(() => load({ [name]: 'token' })).toThrow(`${name}: is set to "token", but no token is configured`);
+  expect(() => load({ ...INSECURE, [name]: 'token' })).toThrow(
+    `${name}: is set to "token", but no token is configured`,
+  );
 });
 
-it('closes reads under docker-compose.yml once there is a list of tokens', () => {
+it('closes reads under docker-compose.yml', () => {
   const text = readFileSync(new URL('../../docker-compose.yml', import.meta.url), 'utf8');
   const { services } = parse(text) as { services: { node: { environment: Env } } };
   // Compose replaces an unset variable with its default.
   const reads = services.node.environment['AETHEL_API_READS']?.replace(/^\$\{\w+:-(.*)\}$/, '$1');
   const env = { ...ONE, AETHEL_API_READS: reads };
-  expect(describeApiAccess(load(env)).reads).toBe(all);
+  expect(describeApiAccess(load(env)).reads).toBe(some);
   expect(describeApiAccess(load({ ...env, ...LIST })).reads).toBe(some);
 });
 

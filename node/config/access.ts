@@ -1,27 +1,25 @@
 /** Works out from the settings who may use the HTTP API. A node logs the result when it starts. */
 import type { Config } from './config.ts';
 
-export type Audience = 'everybody' | 'clients with a token' | 'clients on this machine';
+export type Audience = 'everybody' | 'clients with a token';
+
+/** Returns whether the settings give a single token, a file of tokens, or both. */
+export function hasConfiguredToken({ api }: Pick<Config, 'api'>): boolean {
+  return api.token !== null || api.tokens !== null;
+}
 
 /** Describes who may read data, who may scrape the metrics, and who may write data. */
 export function describeApiAccess(
   config: Pick<Config, 'api'>,
 ): Readonly<Record<'reads' | 'metrics' | 'writes', Audience>> {
   const { api } = config;
-  // The settings may give a single token, a set of tokens, or both.
-  const hasAnyToken = api.token !== null || api.tokens !== null;
-
-  const describeReaders = (isTokenRequired: boolean): Audience =>
-    isTokenRequired && hasAnyToken ? 'clients with a token' : 'everybody';
-  const describeWriters = (): Audience => {
-    if (hasAnyToken) return 'clients with a token';
-    return api.insecure ? 'everybody' : 'clients on this machine';
-  };
-
   return {
-    // A "closed" resource requires a token.
-    reads: describeReaders(api.closedReads),
-    metrics: describeReaders(api.closedMetrics),
-    writes: describeWriters(),
+    reads: toAudience(api.closedReads),
+    metrics: toAudience(api.closedMetrics),
+    writes: toAudience(hasConfiguredToken(config) || !api.insecure),
   };
+}
+
+function toAudience(needsToken: boolean): Audience {
+  return needsToken ? 'clients with a token' : 'everybody';
 }

@@ -107,7 +107,7 @@ export interface Config {
     /** The tokens with individual rights, or null if there is no `tokensFile`. */
     readonly tokens: ApiTokens | null;
     readonly tokensFile: string | null;
-    /** If true and no token is configured, every client may write. Otherwise only local clients may. */
+    /** If true and no token is configured, every client may read and write. Otherwise the node creates a token. */
     readonly insecure: boolean;
     /** True if reading data requires a token. */
     readonly closedReads: boolean;
@@ -264,7 +264,9 @@ export function inspectConfig(processEnv: Env, files: ConfigFileSystem): ConfigI
   const apiToken = tokenSecret === null ? null : decodeSecret(tokenSecret);
   const apiTokensFile = env['AETHEL_API_TOKENS_FILE']?.trim() ?? null;
   const apiTokens = apiTokensFile === null ? null : readTokens(apiTokensFile, secretContext, files);
-  if (tokenSecret === null && apiTokensFile === null) reportSettingsThatNeedToken(env, reportProblem);
+  const hasNoToken =
+    tokenSecret === null && apiTokensFile === null && variables?.AETHEL_API_INSECURE === true;
+  if (hasNoToken) reportSettingsThatNeedToken(env, reportProblem);
   if (tokenSecret !== null) checkTokenCharacters(tokenSecret, reportProblem);
   const { certificates, ...tls } = readTls(secretContext);
 
@@ -535,10 +537,12 @@ interface AdditionalFields extends Pick<
 function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields): Config {
   const { apiCredentials, ...topLevelFields } = additionalFields;
 
-  // By default, reads require a token if there is a file of tokens, and the metrics have the same access as reads.
-  const defaultReadAccess = apiCredentials.tokens === null ? 'open' : 'token';
-  const readAccess = variables.AETHEL_API_READS ?? defaultReadAccess;
-  const metricsAccess = variables.AETHEL_API_METRICS ?? readAccess;
+  const hasTokensFile = apiCredentials.tokens !== null;
+  const hasToken = apiCredentials.token !== null || hasTokensFile || !variables.AETHEL_API_INSECURE;
+  const readAccess = variables.AETHEL_API_READS ?? (hasToken ? 'token' : 'open');
+  // The metrics reveal no data, so they are closed only if a setting restricts access.
+  const metricsAccess =
+    variables.AETHEL_API_METRICS ?? variables.AETHEL_API_READS ?? (hasTokensFile ? 'token' : 'open');
 
   return {
     ...topLevelFields,

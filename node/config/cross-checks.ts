@@ -109,15 +109,15 @@ export function checkHeartbeat(env: Env, reportProblem: ProblemReporter): void {
   );
 }
 
-/** Reports each setting that requires a token for reads. Call this function only if no token is configured. */
+/** Reports each setting that requires a token for reads. Call this function only if the node will have no token. */
 export function reportSettingsThatNeedToken(env: Env, reportProblem: ProblemReporter): void {
   for (const name of ['AETHEL_API_READS', 'AETHEL_API_METRICS']) {
     const requiresToken = env[name]?.trim().toLowerCase() === 'token';
     if (!requiresToken) continue;
     reportProblem(
       name,
-      'is set to "token", but no token is configured; set AETHEL_API_TOKEN, ' +
-        'AETHEL_API_TOKEN_FILE or AETHEL_API_TOKENS_FILE',
+      'is set to "token", but no token is configured, and AETHEL_API_INSECURE keeps the node from creating one; ' +
+        'unset one of the two variables',
     );
   }
 }

@@ -155,8 +155,8 @@ export const VariablesSchema = z.object({
   AETHEL_API_INSECURE: createBooleanSchema()
     .default(false)
     .describe(
-      'Lets every client write if no token is configured. Otherwise only clients on the loopback interface may ' +
-        'write, which excludes the host of a container.',
+      'If no token is configured, the node creates none, and every client that reaches the port may read and ' +
+        'write.',
     ),
   AETHEL_API_TOKENS_FILE: createPathSchema()
     .optional()
@@ -181,12 +181,15 @@ export const VariablesSchema = z.object({
   AETHEL_API_READS: createChoiceSchema(['open', 'token'])
     .optional()
     .describe(
-      'Whether reads need a token. The default is `token` with `AETHEL_API_TOKENS_FILE`, otherwise `open`. ' +
-        "`/health`, `/ready` and the API's documents always stay open.",
+      'Whether reads of data need a token. The default is `token`, unless `AETHEL_API_INSECURE` leaves the node ' +
+        "without one. The status, `/health`, `/ready` and the API's documents always stay open.",
     ),
   AETHEL_API_METRICS: createChoiceSchema(['open', 'token'])
     .optional()
-    .describe('Whether `/metrics` needs a token. The default follows `AETHEL_API_READS`.'),
+    .describe(
+      'Whether `/metrics`, which reveals no keys or values, needs a token. The default is the value of ' +
+        '`AETHEL_API_READS` if that is set, `token` with `AETHEL_API_TOKENS_FILE`, and otherwise `open`.',
+    ),
   AETHEL_HTTP_NAMES: createListSchema(
     (name) => (name === '*' ? name : parseHost(name)),
     'must be host names, or *',
@@ -311,7 +314,9 @@ export const OTHER_VARIABLE_DESCRIPTIONS: Readonly<
 > = {
   AETHEL_CLUSTER_KEY: 'Required. The secret that all members share; `aethel keygen` creates one.',
   AETHEL_CLUSTER_KEY_ACCEPTED: 'A second key that members may use while the cluster key changes.',
-  AETHEL_API_TOKEN: 'A bearer token with full access to the API.',
+  AETHEL_API_TOKEN:
+    'A bearer token with full access to the API. Without it and without `AETHEL_API_TOKENS_FILE`, the node ' +
+    'creates a token in the file `api.token` of its state directory. `aethel token show` prints it.',
   AETHEL_ENV_FILE: 'The file to read instead of `.env`. Set it in the environment.',
   HTTP_PROXY:
     'The proxy for peers with `http://` URLs. It may contain `user:password@`. The default port is 1080.',

@@ -77,13 +77,11 @@ export interface AppDependencies {
  * therefore pass getters whose values change when the settings are reloaded.
  */
 export interface AppOptions {
-  /** A bearer token that allows everything, or null if no such token is configured. */
+  /** A bearer token that allows everything. Without it and without a token file, every client may do anything. */
   readonly apiToken: string | null;
   /** The tokens from the token file, each with its own rights. Null or undefined means that there is no token file. */
   readonly apiTokens?: ApiTokens | null;
-  /** Applies only if no token is configured. If true, any client may write. If false, only local clients may write. */
-  readonly insecure: boolean;
-  /** Whether reads need a token, as writes do. Default: false. */
+  /** Whether reads of data need a token, as writes do. Default: true. */
   readonly readsNeedToken?: boolean;
   /** Whether reading `/metrics` needs a token. Default: the value of `readsNeedToken`. */
   readonly metricsNeedToken?: boolean;
@@ -205,14 +203,14 @@ function createAccessChecks(options: AppOptions): RecheckableAccessChecks {
 
   const readChecks = createReadAccessChecks(tokens, {
     get readsNeedToken() {
-      return options.readsNeedToken ?? false;
+      return options.readsNeedToken ?? true;
     },
     get metricsNeedToken() {
       return options.metricsNeedToken ?? this.readsNeedToken;
     },
     hostNames: options.hostNames ?? [],
   });
-  const writeChecks = createWriteAccessChecks(tokens, { insecure: options.insecure });
+  const writeChecks = createWriteAccessChecks(tokens);
   return makeChecksRecheckable({ ...readChecks, ...writeChecks });
 }
 

@@ -19,7 +19,7 @@ const TOKEN = randomBytes(32).toString('hex');
 const nodes = useClosables<NodeProcess>();
 
 it(
-  'shows nothing without the token, and keeps in sync over HTTP',
+  'shows no data without the token, and keeps in sync over HTTP',
   async () => {
     const one = await freePort();
     const other = await freePort();
@@ -34,7 +34,6 @@ it(
           AETHEL_P2P_ENABLED: 'false',
           AETHEL_LATTICE_NODES: `http://127.0.0.1:${peer}`,
           AETHEL_API_TOKEN: TOKEN,
-          AETHEL_API_READS: 'token',
         }),
       );
     }
@@ -48,10 +47,13 @@ it(
     const read = async (): Promise<true | null> =>
       (await talk(keyUrl(second, 'account'), 'GET', undefined, headers)).status === 200 ? true : null;
     await until(read, nodes, BUDGET_MS);
-    for (const path of ['state?entries=1', 'state/account', 'p2p/status', 'nodes', 'events'])
+    for (const path of ['state?entries=1', 'state/account', 'state', 'log', 'watch', 'events'])
       expect((await talk(`${second}/api/lattice/${path}`)).status).toBe(401);
-    expect((await talk(`${second}/metrics`)).status).toBe(401);
-    expect((await talk(`${second}/health`)).status).toBe(200);
+    for (const path of ['health', 'metrics', 'api/lattice/p2p/status', 'api/lattice/nodes']) {
+      const response = await fetch(`${second}/${path}`);
+      expect(response.status).toBe(200);
+      expect(await response.text()).not.toMatch(/account|secret/);
+    }
   },
   3 * BUDGET_MS,
 );
@@ -84,7 +86,10 @@ it(
 it(
   'warns at every start after it has lost a protection, until the operator accepts that',
   async () => {
-    const { node, env, url, stateDir } = await startedNode(nodes, { AETHEL_API_TOKEN: TOKEN });
+    const { node, env, url, stateDir } = await startedNode(nodes, {
+      AETHEL_API_TOKEN: TOKEN,
+      AETHEL_API_READS: 'open',
+    });
     const restart = async (more: Readonly<Record<string, string>>): Promise<void> => {
       await node.halt();
       node.output = '';

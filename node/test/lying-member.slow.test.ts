@@ -47,7 +47,12 @@ it('every member accuses the author of two commits with one sequence, although n
 async function withLiar(
   attack: (arena: Arena, send: (records: readonly SignedRecord[]) => Promise<void>) => Promise<void>,
 ): Promise<void> {
-  const cluster = await startProcessCluster({ ...build, runId: `liar-${process.pid}`, nodes: HONEST });
+  const cluster = await startProcessCluster({
+    ...build,
+    runId: `liar-${process.pid}`,
+    nodes: HONEST,
+    env: { AETHEL_API_INSECURE: 'true' },
+  });
   try {
     const arena = new Arena(cluster, null);
     await arena.fill();

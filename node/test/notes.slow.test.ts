@@ -10,7 +10,11 @@ import { verifyCheckpoints } from '../../scripts/checkpoints.ts';
 let cluster: ProcessCluster;
 
 beforeAll(async () => {
-  cluster = await startProcessCluster({ nodes: 1, runId: `notes-${process.pid}` });
+  cluster = await startProcessCluster({
+    nodes: 1,
+    runId: `notes-${process.pid}`,
+    env: { AETHEL_API_INSECURE: 'true' },
+  });
 }, 120_000);
 
 afterAll(async () => {

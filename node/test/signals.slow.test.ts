@@ -64,13 +64,14 @@ describe('signals of a node', () => {
       message: 'Reloaded',
       changed: ['AETHEL_API_TOKEN', 'AETHEL_LOG_LEVEL', 'AETHEL_LOG_FORMAT', 'AETHEL_LOG_FILE'],
     });
-    expect((await talk(`${url}/ready`)).body['warnings']).toEqual([
+    const headers = { authorization: `Bearer ${NEW_TOKEN}` };
+    expect((await talk(`${url}/ready`, 'GET', undefined, headers)).body['warnings']).toEqual([
       expect.stringContaining('AETHEL_NODE_NAME'),
     ]);
     expect(node.output + readFileSync(file, 'utf8')).not.toContain(NEW_TOKEN);
   });
 
-  needs(SIGNALS).it('SIGHUP that adds a tokens file closes reads and metrics, as a start does', async () => {
+  needs(SIGNALS).it('SIGHUP that adds a tokens file closes the metrics, as a start does', async () => {
     node.start({ ...env, AETHEL_API_TOKEN: OLD_TOKEN });
     await node.says('LATTICE READY', BUDGET_MS);
     const read = (headers = {}): Promise<number[]> =>
@@ -79,7 +80,7 @@ describe('signals of a node', () => {
           async (one) => (await fetch(one, { method: 'HEAD', headers })).status,
         ),
       );
-    expect(await read()).toEqual([404, 200]);
+    expect(await read()).toEqual([401, 200]);
     writeFileSync(join(node.directory, 'tokens'), '{"version":1,"tokens":[]}', { mode: 0o600 });
     writeFileSync(join(node.directory, '.env'), 'AETHEL_API_TOKENS_FILE=tokens\n');
     node.kill('SIGHUP');

@@ -1,8 +1,6 @@
 /** What a stranger tries on a real node. */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
-import { connect } from 'node:net';
-import { text } from 'node:stream/consumers';
 import { Flood } from './support/flood.ts';
 import { call } from './support/http-client.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';
@@ -28,18 +26,6 @@ describe('a node without a token', () => {
     port = Number(new URL((await startedNode(nodes)).url).port);
     await call(port, 'PUT', KEY, { body: { value: 'ours' } });
   }, BUDGET_MS);
-
-  it('takes no write that a proxy on its machine forwards', async () => {
-    for (const name of ['X-Forwarded-For', 'X-Client-IP', 'CF-Connecting-IP']) {
-      const { status } = await call(port, 'DELETE', KEY, { headers: { [name]: '203.0.113.9' } });
-      expect([name, status]).toEqual([name, 403]);
-    }
-    // As nginx forwards by default.
-    const socket = connect(port, '127.0.0.1');
-    socket.write(`DELETE ${KEY} HTTP/1.0\r\nHost: 127.0.0.1:${port}\r\nConnection: close\r\n\r\n`);
-    expect(await text(socket)).toMatch(/^HTTP\/1\.1 403/);
-    expect((await call(port, 'GET', KEY)).text).toContain('ours');
-  });
 
   it('shows nothing to a page that points its own name at it', async () => {
     for (const path of [KEY, LISTING, '/api/lattice/p2p/status', '/api/lattice/events', '/metrics']) {
@@ -72,7 +58,7 @@ needs(LOOPBACK_RANGE).it(
       IncomingMessage,
     ];
     expect(events.destroy().statusCode).toBe(200);
-    await soon(async () => (await talk(`${url}${LISTING}`)).body['count'] === 17);
+    await soon(async () => (await talk(`${url}${LISTING}`, 'GET', undefined, BEARER)).body['count'] === 17);
     const newcomer = await startedNode(nodes, {
       ...listening(await freePort()),
       AETHEL_P2P_BOOTSTRAP: `/ip4/127.0.0.1/tcp/${p2p}`,
@@ -80,7 +66,10 @@ needs(LOOPBACK_RANGE).it(
     await soon(
       async () => (await talk(`${newcomer.url}/api/lattice/p2p/status`)).body['sync_mode'] === 'P2P',
     );
-    await soon(async () => (await talk(keyUrl(newcomer.url, 'large-19'))).body['value'] === value);
+    await soon(
+      async () =>
+        (await talk(keyUrl(newcomer.url, 'large-19'), 'GET', undefined, BEARER)).body['value'] === value,
+    );
   },
   4 * BUDGET_MS,
 );

@@ -10,7 +10,11 @@ describe('a write that waits for members', () => {
   let cluster: ProcessCluster;
 
   beforeAll(async () => {
-    cluster = await startProcessCluster({ nodes: 3, runId: `acks-${process.pid}` });
+    cluster = await startProcessCluster({
+      nodes: 3,
+      runId: `acks-${process.pid}`,
+      env: { AETHEL_API_INSECURE: 'true' },
+    });
     for (const node of cluster.nodes) await meshed(node.url, 2);
   }, 60_000);
 

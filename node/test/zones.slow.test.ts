@@ -14,7 +14,13 @@ const PATIENCE = { everyMs: 100, budgetMs: 60_000 };
 let cluster: ProcessCluster;
 beforeAll(async () => {
   const zones = ['lisbon', 'lisbon', 'porto'];
-  cluster = await startProcessCluster({ nodes: 3, zones, main: MAIN, runId: `zones-${process.pid}` });
+  cluster = await startProcessCluster({
+    nodes: 3,
+    zones,
+    main: MAIN,
+    runId: `zones-${process.pid}`,
+    env: { AETHEL_API_INSECURE: 'true' },
+  });
   await cluster.grow();
 }, 120_000);
 afterAll(async () => {

@@ -113,9 +113,9 @@ function formatEndpointSection(
 }
 
 function describeTokenRequirement(endpointName: string): string {
-  return endpointName.startsWith('GET ')
-    ? 'Needs an API token if anonymous reads are not allowed.'
-    : 'Needs an API token if any tokens are configured.';
+  return endpointName === 'GET /metrics'
+    ? 'Needs an API token if `AETHEL_API_METRICS` is `token`.'
+    : 'Needs an API token.';
 }
 
 /** Returns a caption and a table of fields for each form that a JSON body can take. Other bodies yield no blocks. */

@@ -2,10 +2,10 @@
  * Starts and stops the process of one node for `npm run twin` (../twin.ts), the script that runs two nodes on this
  * machine. Each node reads its settings from its own `.env` file.
  */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
 
 export interface NodeProcessOptions {
   /** The root directory of the repository. */
@@ -82,23 +82,19 @@ export class NodeProcess {
   /**
    * Runs a command of the node's program, such as `keygen`, and waits until the command has finished.
    *
+   * @returns What the command has written to standard output.
    * @throws if the command fails. The error's message contains what the command wrote to standard error.
    */
-  static async runCommand(root: string, args: readonly string[]): Promise<void> {
-    const child = spawn(process.execPath, ['node/main.ts', ...args], {
+  static async runCommand(
+    root: string,
+    args: readonly string[],
+    env: NodeJS.ProcessEnv = {},
+  ): Promise<string> {
+    const { stdout } = await promisify(execFile)(process.execPath, ['node/main.ts', ...args], {
       cwd: root,
-      env: getInheritedEnvironment(),
-      stdio: ['ignore', 'ignore', 'pipe'],
+      env: { ...getInheritedEnvironment(), ...env },
     });
-
-    let errorOutput = '';
-    child.stderr.on('data', (chunk: Buffer) => {
-      errorOutput += chunk.toString();
-    });
-
-    const [code] = (await once(child, 'close')) as [number | null];
-    if (code !== 0)
-      throw new Error(`node/main.ts ${args.join(' ')} exited with ${code}: ${errorOutput.trim()}`);
+    return stdout;
   }
 }
 

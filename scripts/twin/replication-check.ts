@@ -36,13 +36,13 @@ const TEST_KEY = 'twin/met';
  */
 export async function checkReplication(
   settings: TwinSettings,
+  [tokenA = null, tokenB = null]: readonly (string | null)[],
   children: readonly NodeProcess[],
   signal: AbortSignal,
 ): Promise<ReplicationCheckResult> {
-  const apiToken = null;
   const clientOptions = { timeoutMs: REQUEST_TIMEOUT_MS };
-  const clientA = new HttpNodeClient(() => getNodeUrl(settings.a), apiToken, clientOptions);
-  const clientB = new HttpNodeClient(() => getNodeUrl(settings.b), apiToken, clientOptions);
+  const clientA = new HttpNodeClient(() => getNodeUrl(settings.a), tokenA, clientOptions);
+  const clientB = new HttpNodeClient(() => getNodeUrl(settings.b), tokenB, clientOptions);
   const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: WAIT_TIMEOUT_MS, signal };
   // The value differs in each run, so that the data of an earlier run cannot satisfy the check.
   const testValue = new Date().toISOString();

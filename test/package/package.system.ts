@@ -33,10 +33,11 @@ const settings = {
   AETHEL_LOG_LEVEL: 'error',
 };
 const first = await createNode(settings);
-await new LatticeClient({ endpoints: first.url }).put('answer', { n: 42 });
+await new LatticeClient({ endpoints: first.url, token: first.apiToken ?? '' }).put('answer', { n: 42 });
 await first.stop();
 const second = await createNode(settings);
-const entry = await new LatticeClient({ endpoints: second.url }).get<{ n: number }>('answer');
+const client = new LatticeClient({ endpoints: second.url, token: second.apiToken ?? '' });
+const entry = await client.get<{ n: number }>('answer');
 console.log(entry?.value.n, second.peerId === first.peerId);
 await second.stop();
 // @ts-expect-error
@@ -120,7 +121,11 @@ describe('the release', () => {
         WAIT,
       );
       await docker(['exec', id, 'aethel', 'put', 'answer', '42']);
-      expect(await (await fetch(`${url}/api/lattice/state/answer`)).json()).toMatchObject({ value: '42' });
+      expect((await fetch(`${url}/api/lattice/state/answer`)).status).toBe(401);
+      const headers = { authorization: `Bearer ${await docker(['exec', id, 'aethel', 'token', 'show'])}` };
+      expect(await (await fetch(`${url}/api/lattice/state/answer`, { headers })).json()).toMatchObject({
+        value: '42',
+      });
       expect(await (await fetch(`${url}/openapi.json`)).json()).toMatchObject({ info: { version: VERSION } });
       expect(await docker(['inspect', id])).toContain(`"org.opencontainers.image.version": "${VERSION}"`);
     } finally {

@@ -92,7 +92,7 @@ it('comes back by its restart policy after kill -9 of all', async () => {
       services: { node: { ports: { http: 8000 }, ready: { http: 'GET /ready' } } },
       clients: { port: 'http', every: '500ms', timeout: '5s' },
       adapter: {
-        read: { http: `GET ${key}`, value: '^200 .*?"value":"([^"]*)"', missing: '^404 ' },
+        read: { http: `GET ${key}`, headers, value: '^200 .*?"value":"([^"]*)"', missing: '^404 ' },
         write: { http: `PUT ${key}`, headers, body: '{"value": "{{value}}"}', refused: '^4' },
       },
     })

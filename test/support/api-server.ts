@@ -19,6 +19,6 @@ export function appFor({ admission }: HttpServer, modules: Modules, options: Api
   const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
   return createApp(
     { admission, logger, renderMetrics: async () => '', ...modules },
-    { apiToken: null, insecure: false, ...options },
+    { apiToken: null, ...options },
   );
 }

@@ -25,7 +25,11 @@ export class NodeProcess {
   program = MAIN;
   #child: ChildProcess | null = null;
 
-  /** @param through a command that becomes the node, or starts it: its words, to which the node's are added */
+  /**
+   * The node needs no token, unless `env` gives it one or turns `AETHEL_API_INSECURE` off.
+   *
+   * @param through a command that becomes the node, or starts it: its words, to which the node's are added
+   */
   start(
     env: Readonly<Record<string, string>>,
     args: readonly string[] = [],
@@ -34,7 +38,7 @@ export class NodeProcess {
     const [command = '', ...words] = [...through, process.execPath, this.program, ...args];
     const child = spawn(command, words, {
       cwd: this.directory,
-      env: { PATH: process.env['PATH'] ?? '', ...env },
+      env: { PATH: process.env['PATH'] ?? '', AETHEL_API_INSECURE: 'true', ...env },
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     });
     // Whoever ended does not read what is typed.

@@ -57,6 +57,7 @@ interface NodePorts {
 const REPOSITORY_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const DEFAULT_NODE_PROGRAM = path.join(REPOSITORY_ROOT, 'node/main.ts');
 const CLUSTER_KEY_BYTES = 32;
+const API_TOKEN_BYTES = 24;
 
 const execFileAsync = promisify(execFile);
 
@@ -110,7 +111,7 @@ export class ProcessCluster implements LatticeCluster {
   constructor(options: ProcessClusterOptions) {
     this.#options = options;
     this.bank = options.setup === 'bank' ? new BankSetup() : null;
-    this.apiToken = this.bank?.apiToken ?? null;
+    this.apiToken = this.bank?.apiToken ?? chooseApiToken(options.env ?? {});
     this.runId = options.runId;
 
     this.directory = path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + options.runId);
@@ -309,6 +310,7 @@ export class ProcessCluster implements LatticeCluster {
       findPort: (role) => (role === 'http' || role === 'p2p' ? this.#getLungPort(name, role) : undefined),
       assignNewPorts: () => this.#assignNewPorts(name),
       bank: this.bank,
+      apiToken: this.apiToken,
       onServing: async () => this.bank?.admitNewcomers(this.#nodes),
       onProcessChange: () => this.#updateRunFile(),
       onDeath: (death) => {
@@ -355,6 +357,8 @@ export class ProcessCluster implements LatticeCluster {
     const nodeIndex = this.#nodes.findIndex((node) => node.name === name);
     const zone = this.#options.zones?.[nodeIndex];
     const zoneEnv = zone === undefined ? {} : { AETHEL_ZONE: zone };
+    // The hardened set-up uses a file of tokens instead of a single token.
+    const tokenEnv = this.bank === null && this.apiToken !== null ? { AETHEL_API_TOKEN: this.apiToken } : {};
 
     return {
       AETHEL_NODE_NAME: name,
@@ -367,6 +371,7 @@ export class ProcessCluster implements LatticeCluster {
       AETHEL_STATE_DIR: path.join(this.directory, name, 'state'),
       AETHEL_CLUSTER_KEY_FILE: this.#keyFile,
       AETHEL_LAB_REDIRECT: this.#getRedirectFilePath(name),
+      ...tokenEnv,
       ...this.#bankEnv,
       ...this.#options.env,
     };
@@ -411,4 +416,11 @@ function getPortAtIndex(ports: readonly number[], index: number): number {
   if (port === undefined)
     throw new RangeError(`too few ports were reserved: there is no port at index ${index}`);
   return port;
+}
+
+/** Returns the token that the nodes' settings give, or else a random one. Returns null if the nodes need no token. */
+function chooseApiToken(env: Readonly<Record<string, string>>): string | null {
+  const configuredToken = env['AETHEL_API_TOKEN'];
+  if (configuredToken !== undefined) return configuredToken;
+  return env['AETHEL_API_INSECURE'] === 'true' ? null : randomBytes(API_TOKEN_BYTES).toString('hex');
 }

@@ -61,6 +61,8 @@ interface ProcessNodeOptions {
   readonly assignNewPorts: () => Promise<void>;
   /** The hardened set-up with TLS and an operator, or null in the default set-up. */
   readonly bank: BankSetup | null;
+  /** The token with full access to the node's API, or null if the node needs none. */
+  readonly apiToken: string | null;
   /** Called when the node serves its API. `start` waits for the returned promise. */
   readonly onServing: () => Promise<void>;
   /** Called when the process has been created or has exited. */
@@ -149,7 +151,7 @@ export class ProcessNode implements LatticeNode {
     // The outcome is an object if the node serves, a string if the process has exited, and null on a timeout.
     const outcome = await waitForNodeStartup({
       getUrl: () => this.url,
-      apiToken: this.#options.bank?.apiToken ?? null,
+      apiToken: this.#options.apiToken,
       findAbortReason: async () => {
         const hasExited = this.#child !== child;
         return hasExited
@@ -260,8 +262,8 @@ export class ProcessNode implements LatticeNode {
    * @returns The command's standard output. The promise rejects if the command fails.
    */
   async runCommand(args: readonly string[]): Promise<string> {
-    const { main, directory, bank } = this.#options;
-    const tokenEnv = bank === null ? {} : { AETHEL_API_TOKEN: bank.apiToken };
+    const { main, directory, apiToken } = this.#options;
+    const tokenEnv = apiToken === null ? {} : { AETHEL_API_TOKEN: apiToken };
     const env = { ...getInheritedEnv(), ...this.#options.createEnv(), ...tokenEnv };
 
     const { stdout } = await execFileAsync(process.execPath, [main, ...args], { cwd: directory, env });

@@ -14,6 +14,7 @@ clients: { port: http }
 adapter:
   read:
     http: GET /api/lattice/state/{{key}}
+    headers: { authorization: 'Bearer {{secret}}' }
     value: '^200 .*?"value":"([^"]*)"'
     missing: '^404 '
   write:

@@ -160,7 +160,7 @@ async function start({ maxConnections = Infinity, requests = 0 }) {
       ],
       claimsToBeMember: ({ headers }) => headers['x-member'] !== undefined,
     },
-    { insecure: true, drainMs: 50, maxConnections, pools },
+    { drainMs: 50, maxConnections, pools },
   );
   servers.push(server);
   const port = await server.listen();

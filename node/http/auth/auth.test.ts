@@ -1,14 +1,7 @@
-import { connect } from 'node:net';
 import type { IncomingMessage } from 'node:http';
-import { text } from 'node:stream/consumers';
 import express from 'express';
 import { useClosables } from '../../../test/support/closables.ts';
-import {
-  createReadAccessChecks,
-  createWriteAccessChecks,
-  type ReadAccessOptions,
-  type WriteAccessOptions,
-} from './auth.ts';
+import { createReadAccessChecks, createWriteAccessChecks, type ReadAccessOptions } from './auth.ts';
 import { call } from '../../test/support/http-client.ts';
 import { isLoopbackAddress } from './host-names.ts';
 import { createProblemHandler } from '../middleware/problems.ts';
@@ -34,11 +27,6 @@ describe('a node with a token', () => {
     expect(answer.status).toBe(status);
     if (status === 401) expect(answer.headers['www-authenticate']).toMatch(/^Bearer realm="aethel"/);
     expect(answer.text).not.toContain('s3cret');
-  });
-
-  it('requires the token on this machine too, and when insecure', async () => {
-    const port = await start({ apiToken: 's3cret-token', insecure: true });
-    expect((await call(port, 'POST', '/')).status).toBe(401);
   });
 });
 
@@ -66,27 +54,13 @@ describe('a node without a token', () => {
     ['a host that looks like loopback', { Origin: 'http://127.0.0.1.evil.example' }, 403],
     ['a page that hides its origin', { Origin: 'null' }, 403],
     ['an extension', { Origin: 'chrome-extension://abc' }, 403],
-    ['what a proxy on this machine forwards', { 'X-Forwarded-For': '203.0.113.9' }, 403],
-    ['what another one forwards', { 'X-Client-IP': '203.0.113.9' }, 403],
-    ['what a content network forwards', { 'CF-Connecting-IP': '203.0.113.9' }, 403],
+    ['what a proxy forwards', { 'X-Forwarded-For': '203.0.113.9' }, 200],
   ])('answers %s with the right status', async (_name, headers, status) => {
     const port = await start({});
     const answer = await call(port, 'POST', '/', { headers });
     expect(answer.status).toBe(status);
     if (status === 403) expect(answer.text).toContain('AETHEL_API_TOKEN');
   });
-
-  it('accepts forwarded clients when insecure, and still refuses foreign pages', async () => {
-    const port = await start({ insecure: true });
-    expect((await call(port, 'POST', '/', { headers: { Origin: 'https://evil.example' } })).status).toBe(403);
-    expect((await call(port, 'POST', '/', { headers: { Via: '1.1 proxy' } })).status).toBe(200);
-  });
-});
-
-it('does not take what nginx forwards by default for a client on this machine', async () => {
-  const port = await start({});
-  const answer = await exchange(port, 'POST / HTTP/1.0\r\nHost: upstream\r\nConnection: close\r\n\r\n');
-  expect(answer).toMatch(/^HTTP\/1\.1 403 /);
 });
 
 describe('reads', () => {
@@ -95,7 +69,7 @@ describe('reads', () => {
   const rebound = { Host: 'evil.test:8000' };
 
   it.each([
-    ['are open', {}, {}, 200],
+    ['are open on a node without a token', {}, {}, 200],
     ['are open where only writes need the token', token, {}, 200],
     ['need the token where they are closed', { ...token, readsNeedToken: true }, {}, 401],
     ['are answered with it', { ...token, readsNeedToken: true }, bearer, 200],
@@ -140,11 +114,8 @@ it.each([
   expect(isLoopbackAddress(address)).toBe(isLoopback);
 });
 
-async function start({
-  apiToken = null,
-  ...options
-}: Partial<WriteAccessOptions & ConfiguredTokens>): Promise<number> {
-  const check = createWriteAccessChecks({ apiToken }, { insecure: false, ...options });
+async function start({ apiToken = null }: Partial<ConfiguredTokens>): Promise<number> {
+  const check = createWriteAccessChecks({ apiToken });
   return serve((request) => check.authorizeWrite(request));
 }
 
@@ -160,10 +131,4 @@ async function serve(check: (request: IncomingMessage) => unknown): Promise<numb
   server.attachApp(app);
   servers.push(server);
   return await server.listen();
-}
-
-async function exchange(port: number, request: string): Promise<string> {
-  const socket = connect({ port, host: '127.0.0.1' });
-  socket.write(request);
-  return text(socket);
 }

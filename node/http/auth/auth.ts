@@ -2,17 +2,12 @@
  * Access control of the HTTP API: decides who may read, write and operate the node. The app creates these checks once,
  * and the routes call them for each request.
  *
- * Writes and operator calls follow these rules:
+ * Writes and operator calls need a token or a TLS client certificate with the necessary rights. So do reads of data,
+ * unless `AETHEL_API_READS` opens them. A node has no token only with `AETHEL_API_INSECURE`. Every client may then
+ * write, except for the web pages of other sites, which could make a browser call the node (CSRF).
  *
- * - If API tokens are configured, the client needs a token or a TLS client certificate with the necessary rights.
- * - If no token is configured, only clients on the same machine are allowed, unless `AETHEL_API_INSECURE` allows all
- *   clients.
- * - If no token is configured, a browser may write only from a page that this node has served. Any other page could
- *   make the browser call the loopback address (CSRF). This includes the pages of other programs on this machine.
- *
- * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. A read without a token is
- * refused if its Host header has an unknown name. This prevents DNS rebinding, in which an attacker points the domain
- * of a web page at this node's address.
+ * A read without a token is refused if its Host header has an unknown name. This prevents DNS rebinding, in which an
+ * attacker points the domain of a web page at this node's address.
  *
  * This is the main file of the folder. Read tokens.ts next for tokens and their rights, and read-rights.ts for reads
  * that are limited to key prefixes.
@@ -21,7 +16,7 @@ import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProblem } from '../../errors.ts';
 import { createHostCheck, isLoopbackAddress } from './host-names.ts';
-import { canReadPath } from './read-rights.ts';
+import { canReadPath, isStatusPath } from './read-rights.ts';
 import {
   matchesAnyPrefix,
   FULL_RIGHTS,
@@ -36,10 +31,6 @@ import {
 /** The rights that a permitted writer gets if no token is configured. The audit log shows `holder` as its name. */
 const RIGHTS_WITHOUT_TOKENS: Rights = { ...FULL_RIGHTS, holder: 'nobody: there are no tokens' };
 
-/** Matches the names of the headers that proxies and CDNs add to identify the original client. */
-const FORWARDING_HEADER_PATTERN =
-  /^(forwarded|via|x-(forwarded|original|real|client|cluster|remote|envoy|amzn|azure)\b.*|(cf|true|fastly)-.*ip.*)$/;
-
 /** Error messages quote at most this many characters of a host name or a key. */
 const MAX_QUOTED_HOST_LENGTH = 100;
 const MAX_QUOTED_KEY_LENGTH = 80;
@@ -49,11 +40,6 @@ const MAX_QUOTED_KEY_LENGTH = 80;
  * several requests.
  */
 const commonNameCache = new WeakMap<TLSSocket, string | null>();
-
-export interface WriteAccessOptions {
-  /** Applies only if no token is configured. If true, any client may write. If false, only local clients may write. */
-  readonly insecure: boolean;
-}
 
 /** The two flags are read again for each request, because reloading the settings may change them. */
 export interface ReadAccessOptions {
@@ -71,8 +57,8 @@ export interface ReadAccessChecks {
   readonly assertCanRead: (request: IncomingMessage, path: string) => void;
   /** Throws an HttpProblem if reads need a token and the client's token does not allow reading all keys. */
   readonly assertCanReadAllKeys: (request: IncomingMessage) => void;
-  /** Returns whether the client may see why the node is not ready. Every client may see whether the node is ready. */
-  readonly canSeeReadinessReasons: (request: IncomingMessage) => boolean;
+  /** Returns whether the client may see the descriptions of the node's conditions, which can name keys. */
+  readonly canSeeConditionDetails: (request: IncomingMessage) => boolean;
 }
 
 /** The access checks for writes and operator calls. */
@@ -109,7 +95,7 @@ export function createReadAccessChecks(
   return {
     assertCanRead: (request, path) => {
       const needsToken = path === '/metrics' ? options.metricsNeedToken : options.readsNeedToken;
-      if (needsToken && hasTokens(tokens)) {
+      if (needsToken && hasTokens(tokens) && !isStatusPath(path)) {
         const rights = authenticate(request, tokens);
         if (!canReadPath(rights, request, path)) throw createInsufficientRightsProblem('read this path');
         return;
@@ -139,7 +125,7 @@ export function createReadAccessChecks(
       if (!canReadAllKeys) throw createInsufficientRightsProblem('read all keys');
     },
 
-    canSeeReadinessReasons: (request) => {
+    canSeeConditionDetails: (request) => {
       const needsToken = options.readsNeedToken && hasTokens(tokens);
       if (!needsToken) return true;
 
@@ -154,15 +140,12 @@ export function createReadAccessChecks(
  *
  * @param tokens The configured tokens. They are read again for each request, because a reload may change them.
  */
-export function createWriteAccessChecks(
-  tokens: ConfiguredTokens,
-  options: WriteAccessOptions,
-): WriteAccessChecks {
+export function createWriteAccessChecks(tokens: ConfiguredTokens): WriteAccessChecks {
   const authenticateWriter = (request: IncomingMessage): Rights => {
     // The marker below names a statement that tests replace to plant a bug (see gate/byzantine/edits.ts).
     // mutation point: check-writer
     if (hasTokens(tokens)) return authenticate(request, tokens);
-    assertCanWriteWithoutToken(request, options);
+    assertCanWriteWithoutToken(request);
     return RIGHTS_WITHOUT_TOKENS;
   };
 
@@ -216,7 +199,8 @@ function authenticate(request: IncomingMessage, tokens: ConfiguredTokens): Right
   if (findBearerToken(request) === null) {
     throw new HttpProblem(
       'unauthorized',
-      'This request needs an API token. Send the header "Authorization: Bearer <token>".',
+      'This request needs an API token. Send the header "Authorization: Bearer <token>". ' +
+        '`aethel token show` prints the token where the node runs.',
       {
         headers: { 'WWW-Authenticate': 'Bearer realm="aethel"' },
       },
@@ -270,32 +254,13 @@ function findBearerToken({ headers }: IncomingMessage): string | null {
   return match?.[1] ?? null;
 }
 
-/** Applies the rules for a node on which no token is configured. Throws an HttpProblem if the client may not write. */
-function assertCanWriteWithoutToken(request: IncomingMessage, options: WriteAccessOptions): void {
-  if (isFromUntrustedPage(request)) {
-    throw new HttpProblem(
-      'forbidden',
-      'Web pages of other sites may not write to this node. Set AETHEL_API_TOKEN and send it as a bearer token.',
-    );
-  }
-
-  if (options.insecure || isFromLocalClient(request)) return;
+/** A node without a token lets every client write, except for the web pages of other sites. */
+function assertCanWriteWithoutToken(request: IncomingMessage): void {
+  if (!isFromUntrustedPage(request)) return;
   throw new HttpProblem(
     'forbidden',
-    'This node has no API token, so only clients on the same machine may write. Set AETHEL_API_TOKEN and send ' +
-      'it as a bearer token. To let every client write, set AETHEL_API_INSECURE=true.',
+    'Web pages of other sites may not write to this node. Set AETHEL_API_TOKEN and send it as a bearer token.',
   );
-}
-
-/** Behind a proxy on this machine, every client has a loopback address, so forwarded requests do not count as local. */
-function isFromLocalClient(request: IncomingMessage): boolean {
-  return isLoopbackAddress(request.socket.remoteAddress) && !isForwardedByProxy(request);
-}
-
-function isForwardedByProxy({ headers, httpVersion }: IncomingMessage): boolean {
-  // By default, nginx adds no forwarding header. However, it uses HTTP/1.0, which modern clients do not use.
-  if (httpVersion === '1.0') return true;
-  return Object.keys(headers).some((name) => FORWARDING_HEADER_PATTERN.test(name));
 }
 
 /**

@@ -14,15 +14,19 @@ const STATE_PATH = '/api/lattice/state';
 const KEY_PATH_PREFIX = `${STATE_PATH}/`;
 const ENTRY_PATH = '/api/lattice/entry';
 const WATCH_PATH = '/api/lattice/watch';
-/** The paths that describe the node and reveal no keys. */
-const NODE_INFO_PATHS: ReadonlySet<string> = new Set([
-  '/metrics',
-  '/ready',
-  '/api/lattice/log',
+/** The paths that describe the node and its members. They reveal no keys or values, and never need a token. */
+const STATUS_PATHS: ReadonlySet<string> = new Set([
   '/api/lattice/nodes',
   '/api/lattice/p2p/identity',
   '/api/lattice/p2p/status',
 ]);
+/** The paths that every role may read. */
+const NODE_INFO_PATHS: ReadonlySet<string> = new Set(['/metrics', '/ready', '/api/lattice/log']);
+
+/** Returns whether the path is one of the node's status pages, which need no token. */
+export function isStatusPath(path: string): boolean {
+  return STATUS_PATHS.has(path);
+}
 
 /**
  * Returns whether a client with these rights may make this read request.

@@ -199,6 +199,19 @@ it('tells everybody whether it is ready, and clients with a token why not', asyn
   expect((await call(port, 'GET', '/ready', { headers: BEARER })).text).toContain('no lung');
 });
 
+it.each(['/ready', '/api/lattice/p2p/status'])('quotes no key in %s without a token', async (path) => {
+  const { port, lattice } = await start(LIMITED, {});
+  lattice.reasons = ['lost the key "bills/7"'];
+  lattice.told = ['refused the key "bills/8"'];
+
+  const anonymous = await call(port, 'GET', path);
+  expect(anonymous.text).toContain('fake (the details need an API token)');
+  expect(anonymous.text).not.toContain('bills/');
+  expect((await call(port, 'GET', path, { headers: BEARER })).text).toMatch(
+    /bills\/7.*bills\/8|bills\/8.*bills\/7/,
+  );
+});
+
 it('has a switch of its own for metrics', async () => {
   const open = await start(LIMITED, { metricsNeedToken: false });
   expect((await call(open.port, 'GET', '/metrics')).status).toBe(200);
@@ -229,7 +242,7 @@ async function start(
   const lattice = new FakeLattice();
   const hash = computeSaltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights }]]);
-  const server = apiServer({ api: lattice }, { apiTokens, insecure: true, readsNeedToken: true, ...options });
+  const server = apiServer({ api: lattice }, { apiTokens, readsNeedToken: true, ...options });
   servers.push(server);
   return { port: await server.listen(), lattice, server };
 }

@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import type { ProblemSlug } from '../../errors.ts';
 import { PROBE_PATHS } from '../admission/admission-control.ts';
+import { isStatusPath } from '../auth/read-rights.ts';
 import * as schemas from '../schemas.ts';
 
 /** The groups of calls with their descriptions, in the order in which the documentation shows them. */
@@ -45,10 +46,7 @@ export interface ApiCall {
   readonly conditionalHeaders?: readonly ('If-Match' | 'If-None-Match')[];
 }
 
-/**
- * Writes and operator calls need a bearer token. If no token is configured, only clients on the same machine may make
- * these calls.
- */
+/** Writes and operator calls need a bearer token with the right role. */
 const AUTH_PROBLEMS: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
 /**
  * A client can require a node that is in contact with its cluster (header `Aethel-Require`), or a node that has the
@@ -127,6 +125,9 @@ export const CALLS: readonly ApiCall[] = [
     id: 'getStatus',
     tag: 'Node',
     summary: 'Get the state of both lungs and of all known members',
+    description:
+      'This call needs no token, and reveals no keys or values. Without a token, `conditions` and `warnings` ' +
+      'give only the name of each condition.',
     query: schemas.StatusQuery,
     responses: { 200: schemas.StatusResponse },
     problems: ['internal'],
@@ -499,7 +500,8 @@ export function listPossibleProblems(call: ApiCall): readonly ProblemSlug[] {
   const { method, path } = call;
   const pathProblems: ProblemSlug[] = [];
   const isProtectedRead = method === 'get' && !PUBLIC_PATHS.has(path);
-  if (isProtectedRead) pathProblems.push('unauthorized', 'forbidden', 'unknown-host');
+  if (isProtectedRead) pathProblems.push('unknown-host');
+  if (isProtectedRead && !isStatusPath(path)) pathProblems.push(...AUTH_PROBLEMS);
   if (!PATHS_SERVED_DURING_START.has(path)) pathProblems.push('starting');
   // Admission control refuses calls with `unavailable` under overload, but exempts the paths of health probes.
   if (!PROBE_PATHS.has(path)) pathProblems.push('unavailable');

@@ -123,9 +123,9 @@ export function buildOpenApiDocument(): JsonObject {
         'A replicated key-value store with a Merkle root. The nodes exchange data over two transports, called ' +
         'lungs: P2P and HTTP.\n\nSuccessful responses are JSON with `"success": true`. Failures are ' +
         '`application/problem+json` (RFC 9457) with `"success": false`. An unknown path gets 404, and an ' +
-        'unsupported method gets 405.\n\nIf API tokens are configured, writes and operator calls need one as ' +
-        'a bearer token. Otherwise, only clients on the same machine may make these calls. Reads need a token ' +
-        'only if `AETHEL_API_READS` is `token`.\n\n[/problems](/problems) explains each problem type, in ' +
+        'unsupported method gets 405.\n\nReads of data, writes and operator calls need an API token as ' +
+        'a bearer token. `aethel token show` prints it. The status, the health probes and these documents ' +
+        'need none.\n\n[/problems](/problems) explains each problem type, in ' +
         'English and Portuguese.',
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),

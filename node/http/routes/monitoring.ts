@@ -1,5 +1,6 @@
 /** The routes of the HTTP API that probes and monitoring systems poll: health, readiness, status and metrics. */
-import type { Response, Router } from 'express';
+import type { Request, Response, Router } from 'express';
+import type { NodeStatus } from '../../ports.ts';
 import { rejectMethodsExcept } from '../middleware/methods.ts';
 import { rejectQueryParameters, parseQuery } from '../request/query.ts';
 import { createStrictRouter, type RouteContext } from './context.ts';
@@ -7,12 +8,13 @@ import { StatusQuery, type ReadyResponse } from '../schemas.ts';
 import { HEALTHY_BODY } from '../server/startup-responses.ts';
 import { toStatusResponse, toWarningMessages } from './views.ts';
 
-/** `/ready` shows this text instead of the real reasons to a client that may not see why the node is not ready. */
-const REDACTED_REASON = 'the reasons are hidden; send an API token with read permission to see them';
+type Conditions = NodeStatus['conditions'];
 
 /** Creates the router for `/health`, `/ready`, `/api/lattice/p2p/status` and `/metrics`. */
-export function createMonitoringRouter({ api, canSeeReadinessReasons, renderMetrics }: RouteContext): Router {
+export function createMonitoringRouter({ api, canSeeConditionDetails, renderMetrics }: RouteContext): Router {
   const router = createStrictRouter();
+  const toVisibleConditions = (request: Request, conditions: Conditions): Conditions =>
+    canSeeConditionDetails(request) ? conditions : conditions.map(redactCondition);
 
   router
     .route('/health')
@@ -25,18 +27,17 @@ export function createMonitoringRouter({ api, canSeeReadinessReasons, renderMetr
     .route('/ready')
     .get(rejectQueryParameters, (request, response: Response<ReadyResponse>) => {
       // A condition is something that is currently wrong with the node. It either blocks readiness or is a warning.
-      const conditions = api.listConditions();
+      const conditions = toVisibleConditions(request, api.listConditions());
       const blockingConditions = conditions.filter((condition) => condition.blocksReadiness);
       const reasons = blockingConditions.map((condition) => condition.text);
       const isReady = reasons.length === 0;
 
-      const redactedReasons = isReady ? [] : [REDACTED_REASON];
-      const details = canSeeReadinessReasons(request)
-        ? { reasons, warnings: toWarningMessages(conditions) }
-        : { reasons: redactedReasons, warnings: [] };
-
       response.status(isReady ? 200 : 503);
-      response.json({ status: isReady ? 'ready' : 'not ready', ...details });
+      response.json({
+        status: isReady ? 'ready' : 'not ready',
+        reasons,
+        warnings: toWarningMessages(conditions),
+      });
     })
     .all(rejectMethodsExcept('GET, HEAD'));
 
@@ -44,7 +45,9 @@ export function createMonitoringRouter({ api, canSeeReadinessReasons, renderMetr
     .route('/api/lattice/p2p/status')
     .get((request, response) => {
       const { members } = parseQuery(request, StatusQuery);
-      response.json(toStatusResponse(api.getStatus(), { includesAllMembers: members === 'all' }));
+      const status = api.getStatus();
+      const conditions = toVisibleConditions(request, status.conditions);
+      response.json(toStatusResponse({ ...status, conditions }, { includesAllMembers: members === 'all' }));
     })
     .all(rejectMethodsExcept('GET, HEAD'));
 
@@ -57,4 +60,14 @@ export function createMonitoringRouter({ api, canSeeReadinessReasons, renderMetr
     .all(rejectMethodsExcept('GET, HEAD'));
 
   return router;
+}
+
+/** Keeps only the name of a condition. Its text can quote keys, such as those of lost records, and paths of files. */
+function redactCondition({ name, blocksReadiness }: Conditions[number]): Conditions[number] {
+  return {
+    name,
+    blocksReadiness,
+    text: `${name} (the details need an API token)`,
+    remedy: 'Run `aethel doctor`, or send the token with this request.',
+  };
 }

@@ -74,7 +74,11 @@ it('disconnects a reader that takes nothing, and ends when the node can no longe
 });
 
 it('gives one address half of the places, and ends all streams when the server closes', async () => {
-  const { lattice, port, server } = await start({ pools: { watchers: { capacity: 4 } }, apiToken: 'secret' });
+  const { lattice, port, server } = await start({
+    pools: { watchers: { capacity: 4 } },
+    apiToken: 'secret',
+    readsNeedToken: false,
+  });
   open(port);
   open(port);
   await eventually(() => lattice.watching.length === 2);
@@ -84,7 +88,7 @@ it('gives one address half of the places, and ends all streams when the server c
 });
 
 it('takes as many watchers as configured, and names the limit and its setting to the next one', async () => {
-  const { lattice, port } = await start({ maxWatchers: 600, apiToken: 'secret' });
+  const { lattice, port } = await start({ maxWatchers: 600, apiToken: 'secret', readsNeedToken: false });
   for (let count = 0; count < 300; count += 1) open(port);
   await eventually(() => lattice.watching.length === 300);
 

@@ -227,7 +227,6 @@ export const StatusResponse = z.object({
   members: MembersResponse.optional(),
   local_health: z
     .number()
-    .optional()
     .describe(
       'The factor by which the node lengthens its timeouts because its own timers are late: 1 (none) to 9.',
     ),

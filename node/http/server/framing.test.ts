@@ -162,7 +162,7 @@ function statuses(heard: string): readonly string[] {
 async function start() {
   const ignore = (): void => undefined;
   const lattice = new FakeLattice();
-  const server = apiServer({ api: lattice }, { insecure: true, drainMs: 50 });
+  const server = apiServer({ api: lattice }, { drainMs: 50 });
   servers.push(server);
   const port = await server.listen();
   const say = (text: string, ending?: 'and ends') => {

@@ -33,7 +33,7 @@ needs(checkProgram('prometheus'), checkProgram('prometheus-alertmanager')).descr
 
     beforeAll(async () => {
       // The dashboard also asks for zones.
-      const env = { AETHEL_ZONE: 'here' };
+      const env = { AETHEL_ZONE: 'here', AETHEL_API_INSECURE: 'true' };
       cluster = attachFaultInjector(
         await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env }),
       );

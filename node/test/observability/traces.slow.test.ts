@@ -75,7 +75,11 @@ let cluster: ProcessCluster;
 beforeAll(async () => {
   await new Promise<void>((resolve) => receiver.listen(0, '127.0.0.1', resolve));
   const { port } = receiver.address() as AddressInfo;
-  const env = { AETHEL_TRACES_URL: `http://127.0.0.1:${port}`, AETHEL_TRACES_PERCENT: '100' };
+  const env = {
+    AETHEL_TRACES_URL: `http://127.0.0.1:${port}`,
+    AETHEL_TRACES_PERCENT: '100',
+    AETHEL_API_INSECURE: 'true',
+  };
   cluster = await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env });
 }, 90_000);
 
