@@ -5,6 +5,7 @@
  */
 import { ensureTokenFile } from './api-token.ts';
 import { createConfigReport } from '../config/config-report.ts';
+import { findPathProblem } from '../config/cross-checks.ts';
 import { realFileSystem } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
 import { CommandError, EXIT_CODE } from '../errors.ts';
@@ -182,6 +183,7 @@ function createKeyCommand(step: KeyStep, summary: string): Command {
         throw new CommandError(
           'no cluster key file was given; pass --file FILE, or set AETHEL_CLUSTER_KEY_FILE',
         );
+      assertUsablePath(file);
 
       // Locking the key file needs a package with native code, which the other commands should not have to load.
       const { changeKey } = await import('./key-rotation.ts');
@@ -225,6 +227,7 @@ async function runTokenAction(action: TokenAction, context: CommandContext): Pro
   const file = context.getOption('file') ?? inspectConfig(process.env, realFileSystem).apiTokensFile;
   if (file === null)
     throw new CommandError('no token file was given; pass --file FILE, or set AETHEL_API_TOKENS_FILE');
+  assertUsablePath(file);
 
   const isCertificate = context.hasFlag('certificate');
   const { runTokenCommand } = await import('./token-command.ts');
@@ -269,6 +272,12 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
       return EXIT_CODE.ok;
     },
   };
+}
+
+/** Refuses a path that a node would refuse too, so that the command does not create a directory such as `./~`. */
+function assertUsablePath(path: string): void {
+  const problem = findPathProblem(path);
+  if (problem !== null) throw new CommandError(`the path of the file ${problem}`);
 }
 
 /**

@@ -33,7 +33,7 @@ export const TARGET_NODE_OPTIONS: NonNullable<Command['options']> = [
 /** A PEM file that can be named by an option, or else by a setting. */
 interface PemFileSource {
   readonly option: string;
-  readonly setting: string;
+  readonly setting: `AETHEL_${string}`;
   /** The kinds of PEM block that the file must contain. */
   readonly requiredBlocks: readonly string[];
 }
@@ -138,6 +138,7 @@ function readPemFile(
   inspection: ConfigInspection,
 ): string | undefined {
   const optionValue = getOption(source.option);
+  if (optionValue === undefined) assertValidSettings(source.setting);
   const file = optionValue ?? getSettingText(inspection, source.setting);
   if (file === '') return undefined;
 

@@ -15,6 +15,7 @@ import {
   checkNames,
   reportSettingsThatNeedToken,
   checkQuotes,
+  checkPaths,
   checkHeartbeat,
   checkStateDirectories,
   describeInjectedVariables,
@@ -395,6 +396,7 @@ function parseVariables(
 ): ParsedVariables | null {
   checkNames(env, reportProblem);
   checkQuotes(env, reportProblem);
+  checkPaths(env, reportProblem);
 
   const result = VariablesSchema.safeParse(env);
   for (const issue of result.error?.issues ?? []) reportProblem(String(issue.path[0]), issue.message);

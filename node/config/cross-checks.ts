@@ -4,7 +4,7 @@
  */
 import { closest, distance } from 'fastest-levenshtein';
 import { getMemoryLimitBytes, computeDefaultMaxStateBytes, computeStateCapacityBytes } from './memory.ts';
-import { normalizeSettingName, describeJoinedSetting } from './env-file.ts';
+import { isPathSetting, normalizeSettingName, describeJoinedSetting } from './env-file.ts';
 import { PROXY_VARIABLES } from '../system/network/proxy-variables.ts';
 import { SECRET_NAMES } from './secrets.ts';
 import { redactValue, SETTING_ASSIGNMENT_PATTERN, type ProblemReporter } from './values.ts';
@@ -16,6 +16,27 @@ const MAX_TYPO_DISTANCE = 3;
 
 /** Matches a value that begins and ends with the same kind of quote. */
 const QUOTED_VALUE_PATTERN = /^\s*(['"`]).*\1\s*$/s;
+
+/** Matches a value that begins or ends with a quote that word processors and phones substitute for a plain one. */
+const TYPOGRAPHIC_QUOTE_PATTERN = /^(?!['"])[\p{Quotation_Mark}´′″]|(?!['"])[\p{Quotation_Mark}´′″]$/u;
+
+/** What a path must not contain, because the node would use another file than the user means. */
+const PATH_MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [
+    /^~/,
+    'begins with ~, which only a shell replaces with the home directory; write the full path, or ./~ for a ' +
+      'directory that is named ~',
+  ],
+  [
+    /\$\{|^\$\w|\/\$[A-Z_]|%[A-Za-z_]\w{2,}%/,
+    'contains a variable, such as $HOME or %USERPROFILE%, which the node does not replace; write the full path',
+  ],
+  [
+    /\p{Cc}/u,
+    'contains a line break or another control character, as happens to a backslash in double quotes; use single ' +
+      'quotes or forward slashes',
+  ],
+];
 
 /** Reports unknown names that start with `AETHEL_`, and known names in a wrong spelling, such as lower case. */
 export function checkNames(env: Env, reportProblem: ProblemReporter): void {
@@ -68,15 +89,35 @@ export function removeJoinedSettings(env: Env, reportProblem: ProblemReporter): 
   return Object.fromEntries(entries);
 }
 
-/** Reports values that are enclosed in quotes. `docker run --env-file` keeps quotes as part of the value. */
+/** Reports quotes that have become part of a value. `docker run --env-file` keeps even plain quotes. */
 export function checkQuotes(env: Env, reportProblem: ProblemReporter): void {
-  for (const name of SETTING_NAMES) {
-    if (!QUOTED_VALUE_PATTERN.test(env[name] ?? '')) continue;
-    reportProblem(
-      name,
-      'has quotes as part of its value (docker run --env-file keeps them); remove the quotes',
-    );
+  for (const name of [...SETTING_NAMES, ...PROXY_VARIABLES]) {
+    const value = env[name]?.trim() ?? '';
+    if (TYPOGRAPHIC_QUOTE_PATTERN.test(value)) {
+      reportProblem(
+        name,
+        'has typographic (curly) quotes as part of its value; remove them, or type plain quotes',
+      );
+    } else if (name.startsWith('AETHEL_') && QUOTED_VALUE_PATTERN.test(value)) {
+      reportProblem(
+        name,
+        'has quotes as part of its value (docker run --env-file keeps them); remove the quotes',
+      );
+    }
   }
+}
+
+/** Reports paths that were written for a shell, or that a shell or Docker Compose has changed. */
+export function checkPaths(env: Env, reportProblem: ProblemReporter): void {
+  for (const name of SETTING_NAMES.filter(isPathSetting)) {
+    const problem = findPathProblem(env[name] ?? '');
+    if (problem !== null) reportProblem(name, problem);
+  }
+}
+
+/** Returns why the value of a setting cannot be used as a path, or null if it can. */
+export function findPathProblem(path: string): string | null {
+  return PATH_MISTAKES.find(([pattern]) => pattern.test(path.trim()))?.[1] ?? null;
 }
 
 /**

@@ -6,7 +6,8 @@ import { volume } from '../../chaos/test/support/volume.ts';
 
 const TOKEN = 'AETHEL_API_TOKEN';
 const DIR = 'AETHEL_STATE_DIR';
-const knownNames = new Set([TOKEN, DIR, 'AETHEL_CLUSTER_KEY', 'HTTP_PROXY', 'http_proxy']);
+const ZONE = 'AETHEL_ZONE';
+const knownNames = new Set([TOKEN, DIR, ZONE, 'AETHEL_CLUSTER_KEY', 'HTTP_PROXY', 'http_proxy']);
 
 describe('a line that is a setting', () => {
   it.each([
@@ -99,9 +100,9 @@ describe('a value that docker compose reads differently', () => {
   });
 
   it.each(values)('is a warning elsewhere: %s', (_what, value) => {
-    const file = read(`\nAETHEL_STATE_DIR=${value}\n`);
+    const file = read(`\nAETHEL_ZONE=${value}\n`);
     expect(file.problems).toEqual([]);
-    expect(file.warnings).toEqual([{ line: 2, name: DIR, text: expect.stringContaining('docker compose') }]);
+    expect(file.warnings).toEqual([{ line: 2, name: ZONE, text: expect.stringContaining('docker compose') }]);
   });
 
   it('is not lost when a carriage return alone ends a line', () => {
@@ -174,9 +175,9 @@ describe('a file that is not UTF-8', () => {
   });
 });
 
-/** dotenv reads some values across lines. Each such file must have a problem here. */
+/** dotenv reads some values across lines. Each such file must have a problem here. Paths are read as typed instead. */
 it('agrees with dotenv about every file without a problem', async () => {
-  const name = fc.constantFrom(TOKEN, DIR, 'OTHER', 'http_proxy', 'export AETHEL_STATE_DIR', 'aethel_x');
+  const name = fc.constantFrom(TOKEN, ZONE, 'OTHER', 'http_proxy', 'export AETHEL_ZONE', 'aethel_x');
   const value = fc.array(
     fc.constantFrom('a', '=', "'", '"', '`', '#', ' ', '$', '\\', '\\n', '\t', '\r', 'é', '\u2028'),
     {

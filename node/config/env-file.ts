@@ -103,11 +103,11 @@ export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
     const isInsideQuotes = isPartOfMultilineValue(lineText, foreignValues) || isMissingFromWholeFile;
     const problem = isInsideQuotes
       ? 'is inside quotes that an earlier line opens; close the quotes on that line'
-      : findValueProblem(rawValue);
+      : (findValueProblem(rawValue) ?? findTruncatedPathProblem(name, rawValue));
 
     if (problem !== null) {
       problems.push({ line, name, text: problem });
-    } else if (!PORTABLE_VALUE_PATTERN.test(rawValue)) {
+    } else if (!PORTABLE_VALUE_PATTERN.test(rawValue) || findQuotedPath(name, rawValue)?.includes('\\')) {
       const text =
         'has a #, $, backslash or backtick that docker compose reads differently; use single quotes';
       if (rules.isSecret(name)) problems.push({ line, name, text });
@@ -137,7 +137,7 @@ export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
 
     checkSettingLine(line, lineText, name, rawValue);
     lineNumbers.set(name, line);
-    variables[name] = dotenv.parse(lineText)[name] ?? '';
+    variables[name] = findQuotedPath(name, rawValue) ?? dotenv.parse(lineText)[name] ?? '';
   }
   return { variables, lineNumbers, problems, warnings };
 }
@@ -193,6 +193,22 @@ function findValueProblem(rawValue: string): string | null {
   return isProperlyQuoted
     ? null
     : 'has quotes that do not close at the end of its value; quote the whole value, on one line';
+}
+
+/** Returns whether the value of this setting is the path of a file or a directory. */
+export function isPathSetting(name: string): boolean {
+  return /^AETHEL_\w+_(FILE|DIR|SLOTS)$/.test(name);
+}
+
+/** Returns a path in double quotes as it was typed. dotenv would turn the `\n` of `"C:\node"` into a line break. */
+function findQuotedPath(name: string, rawValue: string): string | undefined {
+  return isPathSetting(name) ? /^\s*"([^"]*)"\s*(?:#.*)?$/.exec(rawValue)?.[1] : undefined;
+}
+
+/** Finds a `#` inside a path without quotes. dotenv would end the path there, so the node would use another file. */
+function findTruncatedPathProblem(name: string, rawValue: string): string | null {
+  const isTruncated = isPathSetting(name) && /^\s*[^\s'"`#][^#]*(?<!\s)#/.test(rawValue);
+  return isTruncated ? 'has a #, which would begin a comment inside the path; use single quotes' : null;
 }
 
 /** Returns the message for a value that contains the setting `name`, as happens when a line break is missing. */

@@ -49,7 +49,7 @@ export const TOOLING_VARIABLE_PATTERN = new RegExp(
 const MAX_ADVERTISED_URL_LENGTH = 400;
 
 const createPathSchema = (): ReturnType<typeof createTextSchema> =>
-  createTextSchema(/^[^\0]{1,4096}$/, 'must be a path');
+  createTextSchema(/^.{1,4096}$/s, 'must be a path');
 
 /** The schema has one field for each variable, except for the secrets, which secrets.ts reads. */
 export const VariablesSchema = z.object({
