@@ -54,7 +54,7 @@ export interface CommandContext {
   readonly createClient: () => NodeClient;
   /** Prints `json` if `--json` was given, and `text` otherwise, followed by a newline. */
   readonly printResult: (text: string, json: unknown) => void;
-  /** Writes exactly these bytes to standard output, and resolves when they have been written. */
+  /** Writes to standard output, and resolves when that is done. Only for a terminal are control characters escaped. */
   readonly write: (bytes: string | Uint8Array) => Promise<void>;
   /** Writes a line to standard error. */
   readonly warn: (line: string) => void;

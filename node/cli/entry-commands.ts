@@ -16,6 +16,7 @@ import { buffer } from 'node:stream/consumers';
 import { getErrorCode, CommandError, EXIT_CODE } from '../errors.ts';
 import type { CommandContext, Command } from './command.ts';
 import { splitJsonObject } from './raw-json.ts';
+import { toUnicodeEscapes } from './terminal.ts';
 import { ENTRY_API_PATH, fetchListingPages } from './entries-api.ts';
 
 const VALUE_FORMATS = ['text', 'json', 'base64'] as const;
@@ -49,7 +50,9 @@ export const ENTRY_COMMANDS: readonly Command[] = [
         'the output format: text (default; strings as they are, other values as JSON), json or base64',
       ],
     ],
-    help: 'Exits with 7 if the key has no value. With --json, prints the whole response of the node.',
+    help:
+      'Exits with 7 if the key has no value. With --json, prints the whole response of the node. A terminal gets ' +
+      'control characters as escapes, and a file or a pipe gets the exact value.',
     examples: ['aethel get hello', 'aethel get logo --as base64 > logo.png'],
     run: runGet,
   },
@@ -382,14 +385,4 @@ export function formatKey(key = ''): string {
 /** Replaces the invisible characters in JSON text with `\uXXXX` escapes, which have the same meaning in JSON. */
 export function escapeInvisibleCharacters(json: string): string {
   return json.replaceAll(INVISIBLE_CHARACTER_PATTERN, toUnicodeEscapes);
-}
-
-/** Returns one escape for each UTF-16 code unit, so a character above U+FFFF becomes two escapes. */
-function toUnicodeEscapes(character: string): string {
-  let escapes = '';
-  for (let index = 0; index < character.length; index += 1) {
-    const hexDigits = character.charCodeAt(index).toString(16).padStart(4, '0');
-    escapes += `\\u${hexDigits}`;
-  }
-  return escapes;
 }

@@ -11,6 +11,7 @@ import { exitOnStopSignal } from '../app/signals.ts';
 import type { Command } from './command.ts';
 import { createCommands } from './commands.ts';
 import { createParser } from './program.ts';
+import { escapeForTerminal } from './terminal.ts';
 
 /**
  * Runs the command that the arguments select, and sets the exit code of the process.
@@ -37,7 +38,7 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
     // Commander also throws after it has printed the help or the version.
     if (error instanceof CommanderError && error.exitCode === 0) return;
 
-    console.error(`aethel: ${describeFailure(error)}`);
+    console.error(escapeForTerminal(process.stderr, `aethel: ${describeFailure(error)}`));
     process.exitCode = getExitCode(error);
   }
 }

@@ -7,6 +7,7 @@ import { EXIT_CODE } from '../errors.ts';
 import { VERSION } from '../version.ts';
 import type { CommandContext, Command } from './command.ts';
 import { createNodeClient, TARGET_NODE_OPTIONS } from './target-node.ts';
+import { escapeForTerminal } from './terminal.ts';
 
 const JSON_OPTION: readonly [string, string] = ['--json', 'print JSON'];
 
@@ -127,10 +128,14 @@ function createContext(parser: Parser): CommandContext {
     getOption,
     hasFlag: (name) => getRawOption(name) === true,
     createClient: () => createNodeClient(getOption),
-    printResult: (text, json) => console.log(isJson ? JSON.stringify(json, null, 2) : text),
+    printResult: (text, json) =>
+      console.log(escapeForTerminal(process.stdout, isJson ? JSON.stringify(json, null, 2) : text)),
     // A write error is ignored here, because main.ts handles the errors of standard output.
-    write: (bytes) => new Promise((resolve) => process.stdout.write(bytes, () => resolve())),
-    warn: (line) => console.error(`aethel: ${line}`),
+    write: (bytes) =>
+      new Promise((resolve) =>
+        process.stdout.write(escapeForTerminal(process.stdout, bytes), () => resolve()),
+      ),
+    warn: (line) => console.error(escapeForTerminal(process.stderr, `aethel: ${line}`)),
   };
 }
 
