@@ -279,6 +279,7 @@ const PROBLEM_TYPES = {
   'expectation-failed': [417, 'Expectation failed'],
   'unknown-host': [421, 'Unknown host'],
   'idempotency-key-reused': [422, 'Idempotency key reused'],
+  'url-too-long': [414, 'URL too long'],
   'headers-too-large': [431, 'Headers too large'],
   internal: [500, 'Internal error'],
   unavailable: [503, 'Unavailable'],

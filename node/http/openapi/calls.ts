@@ -475,6 +475,7 @@ const COMMON_PROBLEMS: readonly ProblemSlug[] = [
   'bad-request',
   'request-timeout',
   'expectation-failed',
+  'url-too-long',
   'headers-too-large',
 ];
 

@@ -92,9 +92,15 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'This `Idempotency-Key` was already used for a different request. Use a new value for each write.',
     'Esta `Idempotency-Key` já veio com uma requisição diferente. Use uma nova para cada escrita.',
   ],
+  'url-too-long': [
+    'The URL is longer than 16 KiB. A key may have at most 512 bytes, and a value belongs in the body.',
+    'A URL tem mais de 16 KiB. Uma chave pode ter no máximo 512 bytes, e o valor vai no corpo.',
+  ],
   'headers-too-large': [
-    'A request may have at most 100 headers, with 16 KiB in total. Remove some headers, such as cookies.',
-    'Uma requisição pode ter 100 cabeçalhos, com 16 KiB no total. Remova alguns, como cookies.',
+    'A request may have at most 100 headers, and 16 KiB for its URL and its headers together. Shorten the URL, or ' +
+      'remove some headers.',
+    'Uma requisição pode ter 100 cabeçalhos, e 16 KiB para a URL e os cabeçalhos juntos. Encurte a URL, ou remova ' +
+      'alguns cabeçalhos.',
   ],
   internal: [
     'The request failed because of a bug in the node. Please report the bug with the details from the node’s ' +

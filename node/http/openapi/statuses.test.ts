@@ -257,7 +257,7 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
 /** Their answers do not end. */
 const STREAMS: readonly string[] = ['/api/lattice/events', '/api/lattice/watch'];
 
-const always = [400, 408, 417, 431];
+const always = [400, 408, 414, 417, 431];
 /** Also answered while the node starts. */
 const EARLY: readonly string[] = ['get /health', 'get /ready'];
 
@@ -302,7 +302,7 @@ describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('
     expect(answer.headers['retry-after']).toBe('1');
   });
 
-  it('is answered 400, 417, 431 and 408 before its path is looked at', async () => {
+  it('is answered 400, 417, 431, 414 and 408 before its path is looked at', async () => {
     const port = await start(new FakeLattice());
     const method = one.method.toUpperCase();
     const body = one.body === undefined ? {} : { body: '{' };
@@ -310,6 +310,7 @@ describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('
     expect((await call(port, method, pathOf(one), { headers: { Expect: 'tea' } })).status).toBe(417);
     const long = { headers: { 'X-Long': 'x'.repeat(20_000) } };
     expect((await call(port, method, pathOf(one), long)).status).toBe(431);
+    expect((await call(port, method, `${pathOf(one)}?${'x'.repeat(20_000)}`)).status).toBe(414);
     const unfinished = requestText(one).slice(0, -2);
     const impatient = await start(new FakeLattice(), { requestTimeoutMs: 300 });
     expect(await firstLine(impatient, unfinished)).toMatch(/^HTTP\/1\.1 408 /);

@@ -40,6 +40,23 @@ it.each([
   expect(statuses(client.heard)).toEqual([status]);
 });
 
+it.each([
+  ['a key of 1 MB', `GET /api/lattice/state/${'k'.repeat(1_000_000)} HTTP/1.1`, '414', 'The URL is longer'],
+  ['a long cookie', `GET /health HTTP/1.1\r\nCookie: ${'c'.repeat(20_000)}`, '431', 'remove some headers'],
+  [
+    'a URL and a header that are too long together',
+    `GET /${'k'.repeat(10_000)} HTTP/1.1\r\nCookie: ${'c'.repeat(10_000)}`,
+    '431',
+    'Shorten the URL',
+  ],
+])('names the cause when it refuses %s', async (_name, head, status, advice) => {
+  const { say } = await start();
+  const client = say(`${head}\r\nHost: x\r\n\r\n`);
+  await eventually(() => client.heard.endsWith('}'));
+  expect(statuses(client.heard)).toEqual([status]);
+  expect(client.heard).toContain(advice);
+});
+
 it('stores the same value however its body is cut into chunks', async () => {
   const { say, lattice } = await start();
   const value = JSON.stringify(Array.from({ length: 9_000 }, (_, i) => i));

@@ -12,7 +12,7 @@
  *
  * This file is loaded before the rest of the node, so it must not import modules that are slow to load.
  */
-import { createServer, ServerResponse } from 'node:http';
+import { createServer, maxHeaderSize, ServerResponse } from 'node:http';
 import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -352,8 +352,8 @@ function findHeaderCountProblem({ rawHeaders }: IncomingMessage): HttpProblem | 
 
 function createHeadersTooLargeProblem(): HttpProblem {
   const detail =
-    `A request may have at most ${MAX_HEADER_COUNT} headers, with 16 KiB in total. Remove some headers, such ` +
-    'as cookies.';
+    `A request may have at most ${MAX_HEADER_COUNT} headers, and 16 KiB for its URL and its headers together. ` +
+    'Shorten the URL, or remove some headers.';
   return new HttpProblem('headers-too-large', detail, { headers: { Connection: 'close' } });
 }
 
@@ -372,11 +372,14 @@ function findHostHeaderProblem(request: IncomingMessage): HttpProblem | null {
   return new HttpProblem('bad-request', detail, { headers: { Connection: 'close' } });
 }
 
+/** An error of Node's HTTP parser. `rawPacket` has the bytes in which the parser found the mistake. */
+type ParserError = NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
+
 /**
  * Closes the connection of a request that is malformed, has oversized headers or arrives too slowly. The client gets an
  * error response first if the socket is still writable.
  */
-function refuseUnreadableRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
+function refuseUnreadableRequest(error: ParserError, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
     return;
@@ -385,13 +388,28 @@ function refuseUnreadableRequest(error: NodeJS.ErrnoException, socket: Duplex): 
   // Reading stops, because the rest of the request may arrive before the socket is closed, and a refused request must
   // not be applied.
   socket.pause();
-  const problem = createUnreadableRequestProblem(error.code);
+  const problem = createUnreadableRequestProblem(error);
   socket.end(formatRawProblemResponse(problem), () => socket.destroy());
 }
 
-function createUnreadableRequestProblem(errorCode: string | undefined): HttpProblem {
-  if (errorCode === 'HPE_HEADER_OVERFLOW') return createHeadersTooLargeProblem();
-  if (errorCode === 'ERR_HTTP_REQUEST_TIMEOUT') {
+/**
+ * Returns whether the URL alone has exceeded the limit. Node.js reports a long URL and long headers with one code, and
+ * provides only the last bytes that it has read. If those lack the start of the request, the cause is unknown.
+ */
+function isUrlTooLong({ rawPacket }: ParserError): boolean {
+  const start = rawPacket?.toString('latin1', 0, maxHeaderSize) ?? '';
+  return /^[A-Z]+ \S+$/.test(start);
+}
+
+function createUnreadableRequestProblem(error: ParserError): HttpProblem {
+  if (error.code === 'HPE_HEADER_OVERFLOW') {
+    if (!isUrlTooLong(error)) return createHeadersTooLargeProblem();
+    return new HttpProblem(
+      'url-too-long',
+      'The URL is longer than 16 KiB. A key may have at most 512 bytes, and a value belongs in the body.',
+    );
+  }
+  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') {
     return new HttpProblem(
       'request-timeout',
       'The request did not arrive completely before the node’s timeout. Retry over a faster connection, or ' +
