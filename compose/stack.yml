@@ -11,10 +11,11 @@
 #   AETHEL_ZONE_LETTERS           a node's zone is its machine's name, or so many letters of it: 3 for lis-1, lis-2
 #   AETHEL_KEY_SECRET             name of the secret with the cluster key (aethel-cluster-key)
 #   AETHEL_TOKEN_SECRET           name of the secret with the API token (aethel-api-token)
+#   AETHEL_TLS_SECRET             name of the secret with the API's certificate and key, in one PEM file (aethel-tls)
 #   AETHEL_MEMORY                 limit of each node (512M)
 #   AETHEL_API_READS, AETHEL_LOG_LEVEL   passed on to the nodes (token, info)
 #
-# Other settings of the nodes go into a second file, such as stack-tls.yml.
+# Other settings of the nodes go into a second file, which every deploy names with another -c.
 services:
   node:
     image: ${AETHEL_IMAGE:?name the image of the node}
@@ -30,12 +31,15 @@ services:
       AETHEL_STATE_SLOTS: /var/lib/aethel
       AETHEL_CLUSTER_KEY_FILE: /run/secrets/cluster.key
       AETHEL_API_TOKEN_FILE: /run/secrets/api.token
-      # Swarm publishes a port on all addresses of a machine, so reads need the token too.
+      # Swarm publishes a port on all addresses of a machine, so clients use TLS, and the metrics need the token too.
+      AETHEL_TLS_CERT_FILE: /run/secrets/node.pem
+      AETHEL_TLS_KEY_FILE: /run/secrets/node.pem
       AETHEL_API_READS: ${AETHEL_API_READS:-token}
       AETHEL_LOG_LEVEL: ${AETHEL_LOG_LEVEL:-info}
     secrets:
       - { source: cluster-key, target: cluster.key, uid: '1000', gid: '1000', mode: 0400 }
       - { source: api-token, target: api.token, uid: '1000', gid: '1000', mode: 0400 }
+      - { source: tls, target: node.pem, uid: '1000', gid: '1000', mode: 0400 }
     volumes:
       # Each machine has its own volume of this name. A task takes a free slot in it, whatever number Swarm gave it.
       - { type: volume, source: state, target: /var/lib/aethel }
@@ -107,3 +111,6 @@ secrets:
   api-token:
     external: true
     name: ${AETHEL_TOKEN_SECRET:-aethel-api-token}
+  tls:
+    external: true
+    name: ${AETHEL_TLS_SECRET:-aethel-tls}

@@ -1,9 +1,11 @@
 /** The deployed stack: the commands that an operator gives, and the nodes that run on the machines. */
 import { randomBytes } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { setDefaultCACertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { poll } from '../../chaos/core/util/poll.ts';
+import { initTls } from '../../node/cli/certificates.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { talk } from '../support/talk.ts';
 import type { Machine } from './machines.ts';
@@ -52,12 +54,18 @@ export class Stack {
     return manager.docker(args, variables);
   }
 
+  /** Creates the secrets of the guide, and makes this process trust the nodes' certificate. */
   async createSecrets(directory: string): Promise<void> {
     const secrets = { 'aethel-cluster-key': randomBytes(32).toString('hex'), 'aethel-api-token': this.token };
     for (const [name, secret] of Object.entries(secrets)) {
       writeFileSync(path.join(directory, name), `${secret}\n`, { mode: 0o600 });
       await this.manage(['secret', 'create', name, path.join(directory, name)]);
     }
+
+    const addresses = this.machines.map(({ address }) => address);
+    const tls = await initTls(path.join(directory, 'authority'), directory, addresses);
+    await this.manage(['secret', 'create', 'aethel-tls', tls.node]);
+    setDefaultCACertificates([readFileSync(tls.ca, 'utf8')]);
   }
 
   /** Deploys with these variables changed, and the others as before. Resolves before Swarm has acted on it. */
@@ -79,7 +87,7 @@ export class Stack {
 
   /** Where a client of this machine sends its requests: the fixed port, or those of the tasks that were last seen. */
   urlsOn(machine: Machine): readonly string[] {
-    if (this.#hasFixedPort) return [`http://${machine.address}:8000`];
+    if (this.#hasFixedPort) return [`https://${machine.address}:8000`];
     return this.#nodes.filter((node) => node.machine === machine).map(({ url }) => url);
   }
 
@@ -151,7 +159,7 @@ export class Stack {
     const listed = await machine.docker(['ps', '--filter', 'health=healthy', '--format', format]);
     const nodes = [...listed.matchAll(/^(\S+) (\S+) .*?:(\d+)->8000/gm)].map(
       async ([, container = '', image = '', port]) => {
-        const url = `http://${machine.address}:${port}`;
+        const url = `https://${machine.address}:${port}`;
         const answer = await talk(`${url}/api/lattice/p2p/status`, 'GET', undefined, this.headers).catch(
           () => null,
         );

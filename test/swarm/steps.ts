@@ -59,8 +59,18 @@ async function deploy({ stack, nodes }: Scene): Promise<void> {
     const key = keyUrl(url, 'stranger');
     const statuses = [(await talk(key)).status, (await talk(key, 'PUT', { value: 1 })).status];
     claim(`${machine.name}: reads and writes need the token`, statuses, [401, 401]);
+    const plain = await talk(key.replace('https:', 'http:'), 'GET', undefined, stack.headers);
+    claim(
+      `${machine.name}: the token opens nothing without TLS`,
+      /speaks TLS/.test(String(plain.body['detail'])),
+      true,
+    );
     const modes = await machine.docker(['exec', container, 'bash', '-c', 'stat -c %u:%a /run/secrets/*']);
-    claim(`${machine.name}: only the node reads its secrets`, modes.split('\n'), ['1000:400', '1000:400']);
+    claim(`${machine.name}: only the node reads its secrets`, modes.split('\n'), [
+      '1000:400',
+      '1000:400',
+      '1000:400',
+    ]);
     const log = (await machine.docker(['logs', container])).split('\n');
     const complaints = log.filter((line) => /"level":"(warn|error)"/.test(line) && line.includes('STARTUP'));
     claim(`${machine.name}: the node starts without a warning`, complaints, []);
