@@ -38,6 +38,7 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
     name: 'aethel-lattice',
     // The gate's scenarios are a fixed list, so a verifier of the results can demand that all of them have run.
     hasFixedGate: true,
+    hasOnlyGeneratedData: true,
     // The lab need not search the logs for a cause, because the gate's own checkers and timelines explain a failure.
     omitsDiagnosis: true,
     describeEnvironment: (backend, images) => describeEnvironment(backend, images, CHECKOUT),

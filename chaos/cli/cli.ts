@@ -113,7 +113,10 @@ const OPTIONS = {
     '--expected-error <regex>',
     'with --command: a failure whose output matches may happen during a fault',
   ).argParser(parsePattern),
-  junit: new Option('--junit <file>', 'with --command: the JUnit XML file that the command writes'),
+  junit: new Option(
+    '--junit <path>',
+    'with --command: the JUnit XML file that the command writes, or a directory of such files',
+  ),
   only: new Option(
     '--only <points...>',
     'inject faults only at these kinds of points (default: all)',
@@ -172,6 +175,10 @@ const OPTIONS = {
     '--whole-gate',
     'exit with code 2 unless the pack contains every scenario and fault of the gate',
   ),
+  includePrivate: new Option(
+    '--include-private',
+    "pack the local files, whose logs and responses may contain secrets and customers' data",
+  ),
   force: new Option('--force', 'also remove the resources of runs that are still in progress'),
 };
 
@@ -227,6 +234,7 @@ interface OptionValues {
   readonly failFast?: true;
   readonly allowPartial?: true;
   readonly wholeGate?: true;
+  readonly includePrivate?: true;
   readonly force?: true;
 }
 
@@ -371,13 +379,14 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   'pack <run>': {
     description: 'pack the evidence of a run or a gate into one signed archive',
-    options: ['results', 'key', 'out'],
+    options: ['results', 'key', 'out', 'includePrivate'],
     createCommand: (values, [run = '']) => ({
       command: 'pack',
       run,
       results: values.results,
       key: values.key,
       out: values.out ?? null,
+      includesPrivate: values.includePrivate ?? false,
     }),
   },
   'verify <pack>': {

@@ -3,13 +3,11 @@
  * which the lab (this chaos-testing tool) runs fault scenarios against any system. Each run starts a new copy of the
  * compose project.
  */
-import { readFileSync, statSync } from 'node:fs';
 import { inspect } from 'node:util';
 import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
-import { REDACTED } from '../core/util/secrets.ts';
-import type { Secrets } from '../core/util/secrets.ts';
+import { getVariableEnvName, REDACTED } from '../core/util/secrets.ts';
 import type { OpenedTarget, OpenOptions, Target } from '../core/target.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import { collectClaimSchemas } from '../core/scenario/file.ts';
@@ -18,16 +16,12 @@ import { TargetCluster } from './cluster.ts';
 import { createComposeTargetSchema } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
 import { toPortablePath } from '../core/util/files.ts';
-import type { Project } from './project.ts';
+import { registerProjectValues, registerTargetValues } from './private-values.ts';
 import type { StableTimes } from './recovery-workload.ts';
 import { createRandomScenario, readGate, readScenario } from './scenarios.ts';
 import { readTargetDescription, scaleTarget } from './target.ts';
 import type { TargetDescription } from './target.ts';
-import { fillTemplate } from './template.ts';
 import type { Variables } from './template.ts';
-
-/** Matches a text that consists of one line of at most 1,000 characters, and captures that line. */
-const SINGLE_LINE = /^(.{1,1000})\s*$/;
 
 /**
  * Reads a target file and the files that it refers to. If the file is a JavaScript or TypeScript module, this function
@@ -94,9 +88,7 @@ function formatBuilderCode(targetFile: string, layout: Layout, nodeCount: number
 async function openCluster(description: TargetDescription, options: OpenOptions): Promise<OpenedTarget> {
   const { runId, preparation, secrets, signal, reportProgress } = options;
   const variables = resolveVariables(description, options);
-  // Register any secrets in the description and the variables, so that the run redacts them from its output. The
-  // callback replaces the placeholders in a setting with the variables' values.
-  secrets.registerFromSettings([description, variables], (text) => fillTemplate(text, variables));
+  registerTargetValues(description, variables, secrets);
 
   const engine = await connectEngine();
   await ensureFaultsImage(engine, reportProgress, signal);
@@ -107,7 +99,7 @@ async function openCluster(description: TargetDescription, options: OpenOptions)
     signal,
     reportProgress,
     onNodeDeath: options.onDeath,
-    onProject: (project) => registerProjectSecrets(project, secrets),
+    onProject: (project) => registerProjectValues(project, secrets),
   });
 
   try {
@@ -122,8 +114,8 @@ async function openCluster(description: TargetDescription, options: OpenOptions)
 
 /**
  * Returns the values for the placeholders in the target file. The target file provides defaults, which the run's
- * schedule may override. A schedule that was saved by an earlier run has its secrets redacted, and a redacted value
- * overrides nothing.
+ * schedule may override. Saved schedules and generated tests have their private values redacted. Such a value comes
+ * from the environment, or else from the target file.
  */
 function resolveVariables(
   description: TargetDescription,
@@ -133,33 +125,15 @@ function resolveVariables(
 
   const variables = { ...description.variables };
   for (const [name, value] of Object.entries(scheduleVariables)) {
-    if (value === REDACTED) {
+    const envName = getVariableEnvName(name);
+    const actualValue = value === REDACTED ? process.env[envName] : value;
+    if (actualValue === undefined) {
       reportProgress(
-        `the variable ${name} was redacted in the saved run, so its value is taken from the target file`,
+        `the variable ${name} was not saved, so it has its value from the target file. Set ${envName} to change it`,
       );
     } else {
-      variables[name] = value;
+      variables[name] = actualValue;
     }
   }
   return variables;
-}
-
-/** Registers the secrets in the services' settings and in compose's secret files, so that the run redacts them. */
-function registerProjectSecrets(project: Project, secrets: Secrets): void {
-  // `Secrets` recognises a secret by the name of its field, so each file's content goes into a field `secret`.
-  const fileSecrets = Object.values(project.secrets ?? {}).map(({ file }) => ({
-    secret: readSingleLineFile(file),
-  }));
-  secrets.registerFromSettings([project.services, ...fileSecrets]);
-}
-
-/** Returns the content of a file that has exactly one line. Returns '' for any other file, or if reading fails. */
-function readSingleLineFile(file = ''): string {
-  try {
-    if (!statSync(file).isFile()) return '';
-    const content = readFileSync(file, 'utf8');
-    return SINGLE_LINE.exec(content)?.[1] ?? '';
-  } catch {
-    return '';
-  }
 }

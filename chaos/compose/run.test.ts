@@ -10,11 +10,12 @@ import { Project } from './project.ts';
 import type { TargetDescription } from './target.ts';
 import { readRunPlan } from '../core/run/run-directory.ts';
 
-const SECRETS = ['in-a-variable', 'of-the-project', 'header-word', 'url-word'];
-const BLURTED = 'denied: in-a-variable, of-the-project, header-word, pg://shop:url-word@db';
+const SECRETS = ['in-a-variable', 'of-the-project', 'header-word', 'url-word', 'of-the-job'];
+process.env['ANY_NAME'] = 'of-the-job';
+const BLURTED = 'denied: in-a-variable, of-the-job, of-the-project, header-word, pg://shop:url-word@db';
 const PROJECT = Project.parse({
   name: 'shop',
-  services: { db: { environment: { PGPASSWORD: 'of-the-project' } } },
+  services: { db: { environment: { DB_SENHA: 'of-the-project' } } },
 });
 const FIELDS = {
   variables: { password: 'in-a-variable', start: 'works' },
@@ -51,6 +52,10 @@ it('can be replayed with the secret variables of the target', async () => {
   await run(variables);
   expect(variables).toEqual({ password: '[redacted]', start: 'fails' });
   expect(passwordsUsed.at(-1)).toBe('in-a-variable');
+
+  process.env['LAB_VAR_PASSWORD'] = 'another-one';
+  await run(variables);
+  expect(passwordsUsed.at(-1)).toBe('another-one');
 });
 
 it('report an uncaught error as an error of the lab', async () => {

@@ -30,7 +30,7 @@ const MAX_QUOTED_RESPONSE_CHARS = 200;
 
 /**
  * Sets up the project and stores the result in `cluster.setupResult`, unless that field is already set. In both cases,
- * the tokens in the result are registered as secrets of the run.
+ * the values in the result are registered as private.
  *
  * @throws NotSteadyError if a step does not succeed within the target's start limit.
  */
@@ -43,12 +43,12 @@ export async function setUpProject(cluster: TargetCluster, context: SetupContext
     for (const step of steps) {
       value = await runStep(cluster, step, context.signal);
       // A later step may fail, and the logs of that run must not show this step's tokens either.
-      context.secrets.registerTokens(value);
+      context.secrets.register(value);
     }
     cluster.setupResult = { value };
   }
 
-  context.secrets.registerTokens(cluster.setupResult.value);
+  context.secrets.register(cluster.setupResult.value);
 }
 
 function listSteps(cluster: TargetCluster): readonly SetupStep[] {

@@ -45,6 +45,11 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly hasFixedGate?: boolean;
   /** Whether results leave out the diagnosis, which looks for errors in the nodes' logs. Default: false. */
   readonly omitsDiagnosis?: boolean;
+  /**
+   * True if the system has no data and no settings except those that the lab generates. All files of its runs may then
+   * be shared, including the logs. Default: false, so that only the folder `shared` of a run may be shared.
+   */
+  readonly hasOnlyGeneratedData?: boolean;
   /** The backends in which the target can run. Default: only `containers`. */
   readonly backends?: readonly LabBackend[];
   /** The smallest number of nodes that a user may request. Default: 1. */

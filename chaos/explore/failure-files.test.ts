@@ -1,9 +1,9 @@
 /** The test that is written for a failure must fit the test runner of the user's project. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../test/support/directory.ts';
-import { chooseTestFormat, formatTest } from './failure-files.ts';
+import { chooseTestFormat, formatTest, writeFailure } from './failure-files.ts';
 
 const JEST = { 'node_modules/jest/index.js': '' };
 const FAILURE = {
@@ -42,6 +42,18 @@ it('writes a test that node:test runs, and that closes its lab after a failure',
 
   expect(result.stdout).toMatch(/ran db.*closed.*recovery is violated/s);
   expect(result.status).toBe(1);
+});
+
+it('copies only the harmless variables, and says where the others come from', () => {
+  const variables = { 'db-senha': 'qwertzuiop', synchronous: 'true' };
+  const target = { name: 'shop', builderCode: "Lab.target('target.yml')" };
+  const files = writeFailure(FAILURE, { variables }, target, newDirectory());
+
+  for (const file of Object.values(files)) {
+    const text = readFileSync(file ?? '', 'utf8');
+    expect(text).not.toContain('qwertzuiop');
+    expect(text).toMatch(/LAB_VAR_DB_SENHA.*synchronous: ["']true/s);
+  }
 });
 
 function createProject(contentByPath: Readonly<Record<string, string>>): string {

@@ -12,7 +12,8 @@ import type { Scenario } from '../core/scenario/scenario.ts';
 import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { readText } from '../core/util/files.ts';
-import { Secrets } from '../core/util/secrets.ts';
+import { mapValues } from '../core/util/map-values.ts';
+import { getVariableEnvName, REDACTED, Secrets } from '../core/util/secrets.ts';
 import type { Failure } from '../core/search/reproducer.ts';
 
 /** The fields of a scenario file that are the same in all runs of a search. */
@@ -93,6 +94,10 @@ export function formatScenario(
       }
     },
   });
+  document.commentBefore =
+    describeRedactedVariables(commonFields)
+      .map((line) => ` ${line}`)
+      .join('\n') || null;
   return document.toString({ lineWidth: 120 });
 }
 
@@ -121,12 +126,7 @@ export function writeFailure(
   target: TestTargetInfo,
   outputDirectory: string,
 ): { readonly scenario: string; readonly test: string | null } {
-  // The user will commit these files, so secrets are redacted. When the scenario runs, a redacted variable gets its
-  // value from the target.
-  const secrets = new Secrets();
-  secrets.registerFromSettings(commonFields);
-  const replacesWholeStrings = true;
-  const redactedFields = secrets.redactJson(commonFields, replacesWholeStrings);
+  const redactedFields = redactVariables(commonFields);
 
   const shortTargetName = target.name.slice(0, MAX_TARGET_NAME_CHARS);
   const shortCheckerName = failure.checker.slice(0, MAX_CHECKER_NAME_CHARS);
@@ -212,11 +212,31 @@ export function formatTest(
   return [
     `// Written by aethel-chaos. The failure was reproduced in ${repeated.failed} of ${repeated.of} runs.`,
     ...(format.runner === 'node' ? ['// To run this test, pass this file to `node --test`.'] : []),
+    ...describeRedactedVariables(commonFields).map((line) => `// ${line}`),
     ...formatImports(target, format),
     '',
     ...(format.runner === 'jest' ? jestLines : nodeLines),
     '',
   ].join('\n');
+}
+
+/** The user will commit the generated files, so they get only the variables whose values are evidently harmless. */
+function redactVariables(commonFields: CommonScenarioFields): CommonScenarioFields {
+  if (commonFields.variables === undefined) return commonFields;
+
+  const secrets = new Secrets();
+  const variables = mapValues(commonFields.variables, (value) =>
+    secrets.isHarmless(value) ? value : REDACTED,
+  );
+  return { ...commonFields, variables };
+}
+
+function describeRedactedVariables({ variables = {} }: CommonScenarioFields): readonly string[] {
+  const redactedNames = Object.keys(variables).filter((name) => variables[name] === REDACTED);
+  return redactedNames.map(
+    (name) =>
+      `The variable ${name} comes from the environment's ${getVariableEnvName(name)}, or else from the target.`,
+  );
 }
 
 function isJestInstalled(directory: string): boolean {

@@ -102,7 +102,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
     if (!(startError instanceof NodeStartError)) throw startError;
 
     refusalChecks.push({
-      claim: `${node.name} refused to start with the damaged file, so the lab restored the file: ${startError.message}`,
+      claim: `${node.name} refused to start with the damaged file, so the lab restored the file`,
       holds: true,
     });
     // `damageFile` below has saved the original content in .lab-undamaged, and the file's path in .lab-damaged.

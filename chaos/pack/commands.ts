@@ -14,7 +14,8 @@ import type { Target } from '../core/target.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { toSafeLine } from '../report/text.ts';
-import { findRun, readRunOrGate } from '../core/run/run-directory.ts';
+import { findSharedFolder } from '../report/shared/folder.ts';
+import { findRun, readRunOrGate, RUN_FILES } from '../core/run/run-directory.ts';
 import { hasOmittedFaults, listUnevaluatedScenarios } from './reevaluation.ts';
 import { loadOrCreateSigningKey } from './key.ts';
 import { PackRefusedError } from './pack-reader.ts';
@@ -31,6 +32,8 @@ export interface PackOptions {
   readonly key: string;
   /** The path of the pack to write. If it is null, the pack is written next to the run's directory. */
   readonly out: string | null;
+  /** Whether to pack the local files, with their logs and responses, instead of the shared ones. Default: false. */
+  readonly includesPrivate?: boolean;
 }
 
 export interface VerifyOptions {
@@ -47,23 +50,24 @@ export interface VerifyOptions {
   readonly needsSameTarget: boolean;
 }
 
-/** Signs and archives the files of a run or a gate as they are, without checking the results. */
+/** Signs and archives the shared files of a run or a gate as they are, without checking the results. */
 export async function packEvidence(options: PackOptions): Promise<number> {
   const runDirectory = findRun(options.run, options.results);
   const packPath = options.out ?? `${runDirectory}.evidence.tar.gz`;
   const realPackPath = resolveRealPath(packPath);
   checkPaths(runDirectory, resolveRealPath(options.key), realPackPath);
+  const packedDirectory = options.includesPrivate === true ? runDirectory : requireSharedFolder(runDirectory);
 
   const key = loadOrCreateSigningKey(options.key);
   if (key.isNew) console.log(`created a new signing key: ${options.key}`);
 
-  const results = readRunOrGate(runDirectory);
+  const results = readRunOrGate(packedDirectory);
   const runOrGateId = 'gateId' in results ? results.gateId : results.runId;
 
   // The pack is first written to a temporary file, so that an existing pack is replaced only by a complete pack.
   const temporaryPath = `${realPackPath}.${randomUUID()}.part`;
   try {
-    const fileCount = writePack(runDirectory, { ...results, run: runOrGateId }, key, temporaryPath);
+    const fileCount = writePack(packedDirectory, { ...results, run: runOrGateId }, key, temporaryPath);
     // The rename is asynchronous on purpose. It lets the event loop handle a Ctrl-C that was pressed during the
     // synchronous packing, before the exit code is chosen.
     await rename(temporaryPath, realPackPath);
@@ -119,6 +123,23 @@ export async function runVerifyCommand(options: VerifyOptions, target: Target | 
     console.log(`REFUSED: ${error.message}`);
     return EXIT_CODES.fail;
   }
+}
+
+/** @throws UsageError if the results have no shared files that `verify` could check. */
+function requireSharedFolder(runDirectory: string): string {
+  const remedy = 'To pack the local files with their logs and responses, pass --include-private';
+  const folder = findSharedFolder(runDirectory);
+  if (folder === null)
+    throw new UsageError(`${runDirectory} has no folder \`shared\`, so its files may be private. ${remedy}`);
+
+  const results = readRunOrGate(folder);
+  const runNames = 'gateId' in results ? results.runs.map(({ directory }) => directory) : ['.'];
+  if (!runNames.every((name) => existsSync(path.join(folder, name, RUN_FILES.history))))
+    throw new UsageError(
+      `the checkers of ${results.target} need values that the system has returned, and those may be private. ` +
+        `${remedy}. If the system has only data that the lab generates, set \`hasOnlyGeneratedData\` in its target`,
+    );
+  return folder;
 }
 
 /**

@@ -11,6 +11,7 @@ import { createTarArchive } from '../backends/tar-archive.ts';
 import type { TarEntry } from '../backends/tar-archive.ts';
 import type { Verdict } from '../core/verdict.ts';
 import type { Environment } from '../core/run/results.ts';
+import { SHARED_FOLDER } from '../report/shared/folder.ts';
 import type { SigningKey } from './key.ts';
 import {
   MAX_PACKED_FILES,
@@ -88,7 +89,7 @@ export function createPackTarball(
 
 /**
  * Returns the sorted relative paths of the regular files below a directory. Symbolic links are left out, and so are
- * names that a pack may not contain.
+ * names that a pack may not contain, and the shared copies of local files.
  */
 function listPackableFiles(directory: string): readonly string[] {
   const entries = readdirSync(directory, { withFileTypes: true, recursive: true });
@@ -103,5 +104,8 @@ function listPackableFiles(directory: string): readonly string[] {
     const relativePath = path.relative(directory, path.join(file.parentPath, file.name));
     return relativePath.replaceAll(path.sep, '/');
   });
-  return relativePaths.filter(isPackable).toSorted();
+  const isSharedCopy = (relativePath: string): boolean => relativePath.startsWith(`${SHARED_FOLDER}/`);
+  return relativePaths
+    .filter((relativePath) => isPackable(relativePath) && !isSharedCopy(relativePath))
+    .toSorted();
 }

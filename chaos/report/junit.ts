@@ -3,8 +3,11 @@
  * suite has one test case for each claim that the run has checked, and one for each check that a fault took effect or
  * was healed.
  */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
 import type { GateAttempt, CompletedGate, Proof, RunResults } from '../core/run/results.ts';
 import { parseAbort } from '../core/run/abort.ts';
+import { RUN_FILES } from '../core/run/run-directory.ts';
 
 /** The data of a run that its test suite is built from. */
 export interface JunitRun {
@@ -38,6 +41,11 @@ const INVERTED_CHECK_VERDICTS = { pass: 'fail', fail: 'pass', unknown: 'unknown'
 
 /** The length of an ISO 8601 time up to its seconds. JUnit's timestamps have neither fractions nor a time zone. */
 const TIMESTAMP_LENGTH = 19;
+
+/** Writes junit.xml. CI systems publish this file wherever it lies, so the local copy has the shared texts too. */
+export function writeJunit(xml: string, directories: readonly string[]): void {
+  for (const directory of directories) writeFileSync(path.join(directory, RUN_FILES.junit), xml);
+}
 
 /** Formats all runs of a gate (a set of scenarios that must all pass), with the verdicts that count for the gate. */
 export function renderGateJunit(gate: CompletedGate): string {

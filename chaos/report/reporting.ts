@@ -4,9 +4,11 @@
  *
  * This folder turns results into reports. Read `html/run-report.ts` and `html/gate-report.ts` for report.html,
  * `junit.ts` for junit.xml, and `progress.ts`, `gate-outcome.ts` and `text.ts` for the output on the terminal.
+ * `shared/folder.ts` explains which files may leave the machine.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import type { Op } from '../core/history/op.ts';
 import { runGate } from '../core/run/gate.ts';
 import type { CompletedGate, Run } from '../core/run/results.ts';
 import { RUN_FILES } from '../core/run/run-directory.ts';
@@ -15,49 +17,46 @@ import type { RunOptions } from '../core/run/run.ts';
 import { renderGateOutcome } from './gate-outcome.ts';
 import { renderGateReport } from './html/gate-report.ts';
 import { renderRunReport } from './html/run-report.ts';
-import { renderGateJunit, renderJunit } from './junit.ts';
+import { renderGateJunit, renderJunit, writeJunit } from './junit.ts';
 import { GateProgressReporter } from './progress.ts';
 import type { ProgressOptions } from './progress.ts';
 import { appendToJobSummary, renderMarkdownSummary } from './markdown-summary.ts';
+import { markAsShareable } from './shared/folder.ts';
+import { writeSharedGate } from './shared/gate.ts';
+import { writeSharedRun } from './shared/run.ts';
 import { SummaryPageSet } from './summary-pages.ts';
 import { TimelineBuilder } from './timeline.ts';
 
-/** Executes one run, and writes report.html, junit.xml and the workloads' summary pages into the run's directory. */
+/**
+ * Executes one run, and writes report.html, junit.xml, the workloads' summary pages and the folder `shared` into the
+ * run's directory.
+ */
 export async function runAndReport(options: RunOptions): Promise<Run> {
-  const { target, nodes: nodeCount } = options;
-  const timelineBuilder = new TimelineBuilder(target.createLayout(nodeCount).nodes, target.workloads);
-  const summaryPageSet = new SummaryPageSet(target);
-  const finishedRun = await run({
+  const localPages = new RunPages(options);
+  const localRun = await run({
     ...options,
     onOperation: (op) => {
-      timelineBuilder.add(op);
-      summaryPageSet.add(op);
+      localPages.add(op);
       options.onOperation?.(op);
     },
   });
+  localPages.write(localRun);
 
-  const { results, proofs, directory } = finishedRun;
-  const summaryPages = summaryPageSet.render(results);
-  for (const { fileName, html } of summaryPages) {
-    if (html !== null) writeFileSync(path.join(directory, fileName), html);
+  let sharedRun = localRun;
+  if (options.target.hasOnlyGeneratedData === true) {
+    markAsShareable(localRun.directory);
+  } else {
+    const sharedPages = new RunPages(options);
+    sharedRun = await writeSharedRun(localRun, { ...options, onOperation: (op) => sharedPages.add(op) });
+    sharedPages.write(sharedRun);
   }
-
-  // `proofs` holds the evidence that each fault took effect.
-  const evidence = { version: results.version, proofs };
-  const htmlReport = renderRunReport({
-    results,
-    evidence,
-    timeline: timelineBuilder.build(),
-    target,
-    summaryPages,
-  });
-  writeFileSync(path.join(directory, RUN_FILES.junit), renderJunit([finishedRun]));
-  writeFileSync(path.join(directory, RUN_FILES.report), htmlReport);
-  return finishedRun;
+  writeJunit(renderJunit([sharedRun]), [localRun.directory, sharedRun.directory]);
+  return localRun;
 }
 
 /**
- * Runs a gate, prints its progress and its outcome, and writes report.html and junit.xml into the gate's directory.
+ * Runs a gate, prints its progress and its outcome, and writes report.html, junit.xml and the folder `shared` into the
+ * gate's directory.
  *
  * With `options.isPreliminary`, the gate is a fast check on simulated nodes, which precedes the real gate. Its outcome
  * is then printed as a single line, unless the outcome is so bad that the real gate will not run.
@@ -71,8 +70,16 @@ export async function runGateAndReport(
   const progress = new GateProgressReporter(process.stdout, process.env, options);
   const gate = await runGate(options, { run: executeRun, observer: progress }).finally(() => progress.stop());
 
-  writeFileSync(path.join(gate.directory, RUN_FILES.junit), renderGateJunit(gate));
   writeFileSync(path.join(gate.directory, RUN_FILES.report), renderGateReport(gate));
+
+  let sharedGate = gate;
+  if (options.target.hasOnlyGeneratedData === true) {
+    markAsShareable(gate.directory);
+  } else {
+    sharedGate = writeSharedGate(gate);
+    writeFileSync(path.join(sharedGate.directory, RUN_FILES.report), renderGateReport(sharedGate));
+  }
+  writeJunit(renderGateJunit(sharedGate), [gate.directory, sharedGate.directory]);
 
   if (options.isPreliminary === true && !shouldStopAfterPreliminaryGate(gate)) {
     const { verdict, tookMs } = gate.results;
@@ -82,7 +89,7 @@ export async function runGateAndReport(
   }
 
   process.stdout.write(renderGateOutcome(gate, { verbose: options.verbose === true }));
-  appendToJobSummary(renderMarkdownSummary(gate));
+  appendToJobSummary(renderMarkdownSummary(sharedGate));
   return gate;
 }
 
@@ -90,4 +97,39 @@ export async function runGateAndReport(
 export function shouldStopAfterPreliminaryGate(preliminaryGate: CompletedGate): boolean {
   const { verdict } = preliminaryGate.results;
   return verdict !== 'pass' && verdict !== 'inconclusive';
+}
+
+/** Reads the history of a run, and writes its HTML pages. */
+class RunPages {
+  readonly #target: RunOptions['target'];
+  readonly #timelineBuilder: TimelineBuilder;
+  readonly #summaryPageSet: SummaryPageSet;
+
+  constructor({ target, nodes: nodeCount }: RunOptions) {
+    this.#target = target;
+    this.#timelineBuilder = new TimelineBuilder(target.createLayout(nodeCount).nodes, target.workloads);
+    this.#summaryPageSet = new SummaryPageSet(target);
+  }
+
+  add(op: Op): void {
+    this.#timelineBuilder.add(op);
+    this.#summaryPageSet.add(op);
+  }
+
+  write({ results, proofs, directory }: Run): void {
+    const summaryPages = this.#summaryPageSet.render(results);
+    for (const { fileName, html } of summaryPages) {
+      if (html !== null) writeFileSync(path.join(directory, fileName), html);
+    }
+
+    const htmlReport = renderRunReport({
+      results,
+      // `proofs` holds the evidence that each fault took effect.
+      evidence: { version: results.version, proofs },
+      timeline: this.#timelineBuilder.build(),
+      target: this.#target,
+      summaryPages,
+    });
+    writeFileSync(path.join(directory, RUN_FILES.report), htmlReport);
+  }
 }

@@ -8,6 +8,7 @@ import type { PointKind } from '../core/search/variants.ts';
 import type { TrialOutcome } from './state.ts';
 import { getTrialKey } from './trials.ts';
 import type { SweepVariants, Trial } from './trials.ts';
+import { listAcceptedPoints } from './verdict.ts';
 import type { SweepProgress } from './verdict.ts';
 
 export interface SweepCoverage extends SweepProgress {
@@ -36,7 +37,8 @@ export const OTHER_SHARDS_TEXT = 'trials that belong to other shards';
 
 /** Lists what the sweep has not checked. Each entry completes the heading "Not checked". */
 export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
-  const { state, trials, variants, acceptedPoints } = coverage;
+  const { state, trials, variants } = coverage;
+  const acceptedPoints = listAcceptedPoints(coverage);
   const items = [...describeDataChecks(coverage), ...describeMissingKinds(coverage), ...state.omissions];
 
   const unselectedCount =
@@ -58,7 +60,8 @@ export function listUncheckedItems(coverage: SweepCoverage): readonly string[] {
 
 /** Lists the trials that have neither passed nor failed, each with the reason and with what the user can do. */
 export function listUndecidedItems(coverage: SweepCoverage): readonly string[] {
-  const { state, variants, acceptedPoints, baseline } = coverage;
+  const { state, variants, baseline } = coverage;
+  const acceptedPoints = listAcceptedPoints(coverage);
   const newBugs = state.findings.filter((finding) => baseline.isNewBug(finding));
   const explainedCheckers = newBugs.map(({ evidence }) => evidence.checker);
   const strayFailureTexts = state.strayFailures

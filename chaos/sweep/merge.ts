@@ -3,8 +3,10 @@ import { existsSync, globSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
 import type { Verdict } from '../core/verdict.ts';
+import { SHARED_FOLDER } from '../report/shared/folder.ts';
 import { OTHER_SHARDS_TEXT } from './coverage.ts';
 import { readSweepSummary, SUMMARY_FILE } from './report-files.ts';
+import { getTexts, toSharedSummary } from './shared-summary.ts';
 import type { BaselineEntrySummary, SweepSummary } from './summary.ts';
 
 /** The first of these verdicts that any shard has is the merged verdict. */
@@ -27,7 +29,10 @@ export function readShardSummaries(directories: readonly string[]): readonly Swe
     // The link `latest` leads to one of the other directories.
     return names.map((name) => realpathSync(path.join(directory, name)));
   });
-  return [...new Set(files)].map(readSweepSummary);
+
+  // A shard whose local summary is present must not count again with its shared one.
+  const sharedCopies = files.map((file) => path.join(path.dirname(file), SHARED_FOLDER, SUMMARY_FILE));
+  return [...new Set(files).difference(new Set(sharedCopies))].map(readSweepSummary);
 }
 
 /**
@@ -35,7 +40,11 @@ export function readShardSummaries(directories: readonly string[]): readonly Swe
  *
  * @throws UsageError if the summaries belong to different sweeps.
  */
-export function mergeSummaries(unsortedShards: readonly SweepSummary[]): SweepSummary {
+export function mergeSummaries(shards: readonly SweepSummary[]): SweepSummary {
+  return { ...mergeShards(shards), shared: getTexts(mergeShards(shards.map(toSharedSummary))) };
+}
+
+function mergeShards(unsortedShards: readonly SweepSummary[]): SweepSummary {
   const shards = unsortedShards.toSorted((a, b) => a.shard.index - b.shard.index);
   const [firstShard] = shards;
   const indexes = new Set(shards.map(({ shard }) => shard.index));

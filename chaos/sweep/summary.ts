@@ -10,6 +10,7 @@ import type { AcceptedFinding } from './baseline.ts';
 import { listUncheckedItems, listUndecidedItems } from './coverage.ts';
 import type { SweepCoverage } from './coverage.ts';
 import { formatFindingHeadline, listFindingDetails } from './finding-text.ts';
+import { getTexts, reduceConclusion } from './shared-summary.ts';
 import { isBug, TrialOutcome } from './state.ts';
 import type { SweepFinding } from './state.ts';
 import { getTrialKey } from './trials.ts';
@@ -58,6 +59,16 @@ const BaselineEntrySummary = z.strictObject({
 });
 export type BaselineEntrySummary = z.infer<typeof BaselineEntrySummary>;
 
+/** The texts that replace those of the same name outside the machine. See ./shared-summary.ts. */
+const SharedTexts = z.strictObject({
+  /** The details of each finding, in the order of the findings. */
+  findingDetails: z.array(Lines).readonly(),
+  uncheckedItems: Lines,
+  callErrors: Lines,
+  remarks: Lines,
+});
+export type SharedTexts = z.infer<typeof SharedTexts>;
+
 export const SweepSummary = z.strictObject({
   target: z.string(),
   seed: z.int(),
@@ -73,6 +84,8 @@ export const SweepSummary = z.strictObject({
   callErrors: Lines,
   /** Warnings, and the reasons why the sweep has not passed although it may have no finding. */
   remarks: Lines,
+  /** Without this field, the shared reports have no texts except the headlines. */
+  shared: SharedTexts.optional(),
 });
 export type SweepSummary = z.infer<typeof SweepSummary>;
 
@@ -85,6 +98,11 @@ export interface SweepConclusion extends SweepCoverage, Pick<SweepSummary, 'shar
 }
 
 export function createSweepSummary(conclusion: SweepConclusion): SweepSummary {
+  const sharedSummary = summarizeSweep(reduceConclusion(conclusion));
+  return { ...summarizeSweep(conclusion), shared: getTexts(sharedSummary) };
+}
+
+function summarizeSweep(conclusion: SweepConclusion): SweepSummary {
   const { state, variants, baseline, shard, verdict, durationMs, problems } = conclusion;
   return {
     target: state.target,

@@ -1,6 +1,7 @@
 /** Computes the verdict of a sweep (see ./command.ts) from its state. */
 import type { Verdict } from '../core/verdict.ts';
 import type { Baseline } from './baseline.ts';
+import { resolvePointName } from './point-names.ts';
 import { isBug } from './state.ts';
 import type { SweepState } from './state.ts';
 import { getTrialKey } from './trials.ts';
@@ -25,7 +26,8 @@ export interface SweepProgress {
  * decided, and every other trial is inapplicable, unsupported, or at an unreached point that the user has accepted.
  */
 export function computeSweepVerdict(progress: SweepProgress): Verdict {
-  const { state, trials, unrecordedServices, acceptedPoints, baseline, allowsPartial } = progress;
+  const { state, trials, unrecordedServices, baseline, allowsPartial } = progress;
+  const acceptedPoints = listAcceptedPoints(progress);
   const newFindings = state.findings.filter((finding) => !baseline.accepts(finding));
 
   if (newFindings.some(isBug)) return 'fail';
@@ -45,4 +47,9 @@ export function computeSweepVerdict(progress: SweepProgress): Verdict {
   return trials.some(isDecided) && trials.every((trial) => isDecided(trial) || isExcused(trial))
     ? 'pass'
     : 'inconclusive';
+}
+
+/** Returns the names of the points that need not be reached, as the recording has them. */
+export function listAcceptedPoints({ acceptedPoints, state }: SweepProgress): readonly string[] {
+  return acceptedPoints.map((name) => resolvePointName(name, state.points));
 }

@@ -194,6 +194,7 @@ async function gateOf(
     ...(name === undefined && { budgetsDescription: 'A missed budget may pass.' }),
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
     workloads: [],
+    hasOnlyGeneratedData: true,
     describeEnvironment: async () => NO_ENGINE,
   } as unknown as Target;
   const { signal } = new AbortController();

@@ -1,60 +1,92 @@
+import * as fc from 'fast-check';
 import { Secrets } from './secrets.ts';
+
+function redact(values: unknown, text: string, publicNames: readonly string[] = []): string {
+  const secrets = new Secrets(publicNames);
+  secrets.register(values);
+  return secrets.redact(text);
+}
+
+it('hides a value whatever its name is', async () => {
+  const value = fc.stringMatching(/^[a-zA-Z]{3}[qxz]{3}[a-zA-Z0-9+_-]{0,30}$/);
+  await fc.assert(
+    fc.asyncProperty(fc.stringMatching(/^[A-Z_]{1,20}$/), value, async (name, secret) => {
+      expect(redact({ [name]: secret }, `sent <${secret}>`)).toBe('sent <[redacted]>');
+    }),
+    { seed: 1 },
+  );
+});
 
 it.each([
   [{}, 'redis://:p@ss@db:6379/0', 'redis://:[redacted]@db:6379/0'],
-  [{}, '{"Authorization":"Basic YTpi"}', '{"Authorization":"Basic [redacted]"}'],
-  [{}, 'GET /?access_token=abc&x=1', 'GET /?access_token=[redacted]&x=1'],
-  [{ DB_URL: 'pg://a:hunter2@db' }, 'hunter2 or aHVudGVyMg==', '[redacted] or [redacted]'],
-  [{ command: ['redis-server', '--requirepass', 'hunter2'] }, 'AUTH hunter2', 'AUTH [redacted]'],
-  [{ API_KEY: '0123456789abcdef' }, 'cut: 012345678 …', 'cut: [redacted] …'],
-  [{ DB_PASS: 'ab$$cd' }, 'not ab$cd', 'not [redacted]'],
-  [
-    { ALLOW_EMPTY_PASSWORD: 'true', TOKEN_TTL: '3600' },
-    'true 3600 http://db:80/a@b',
-    'true 3600 http://db:80/a@b',
-  ],
-])('with %j, shows %s as %s', (settings, text, shown) => {
-  const secrets = new Secrets();
-  secrets.registerFromSettings(settings);
-  expect(secrets.redact(text)).toBe(shown);
-});
-
-it('keeps the values of the lab, and the differences between other values', () => {
-  const secrets = new Secrets();
-  secrets.registerFromSettings({ password: '1234', token: '5678' });
-  const shown = ['v1234', '1234', '5678', '1234'].map((value) => secrets.getAlias(value));
-  expect(shown).toEqual(['v1234', '[redacted] 1', '[redacted] 2', '[redacted] 1']);
+  [{}, 'GET /?a=abcdefgh&x=1', 'GET /?a=[redacted]&x=1'],
+  [{}, '{"Authorization":"Basic YTpi"}', '{"Authorization":"[redacted]"}'],
+  [{}, 'Cookie: a=b; c=d\nHost: db', 'Cookie: [redacted]\nHost: db'],
+  [{}, 'Bearer 0123456789abcdef', 'Bearer [redacted]'],
+  [{ DB: 'pg://a:hunter2@db' }, 'hunter2 or aHVudGVyMg==', '[redacted] or [redacted]'],
+  [{ DB: 'pg://a:p%40ss%21@db' }, 'not p@ss!', 'not [redacted]'],
+  [{ DSN: 'https://qwertzuiop@sentry/1' }, 'https://qwertzuiop@sentry/1', 'https://[redacted]@[redacted]/1'],
+  [{ HOOK: 'http://chat/hooks/qwertzuiop' }, 'POST /hooks/qwertzuiop', 'POST /hooks/[redacted]'],
+  [{ A: '0123456789abcdef' }, 'cut: 012345678 …', 'cut: [redacted] …'],
+  [{ A: 'ab$$cd' }, 'not ab$cd', 'not [redacted]'],
+  [{ A: 'blue order store' }, 'an order, blue order store', 'an order, [redacted]'],
+  [{ A: '{"private_key":"qwertzuiop"}' }, 'private_key qwertzuiop', 'private_key [redacted]'],
+  [{ A: '-----BEGIN-----\nMIIEvQIBADAN\nBgkqhkiG9w0B\n' }, 'line BgkqhkiG9w0B', 'line [redacted]'],
+  [{ A: '12345678909' }, 'tax number 12345678909', 'tax number [redacted]'],
+  [{ jar: ['sid=8f3a9c0d2b7e4f61; Path=/'] }, 'got 8f3a9c0d2b7e4f61', 'got [redacted]'],
+])('with %j, hides what is private in %s', (values, text, shown) => {
+  expect(redact(values, text)).toBe(shown);
 });
 
 it.each([
-  ['postgres', 'SIGKILL to postgres-1: postgresql ends', 'SIGKILL to postgres-1: postgresql ends'],
-  ['postgres', 'pg://shop:postgres@postgres-1', 'pg://shop:[redacted]@postgres-1'],
-  ['gres', 'postgres-1 ended', 'postgres-1 ended'],
-  ['postgres123', 'postgres-1 refused postgres123', 'postgres-1 refused [redacted]'],
-])('never hides the name of a node, though the password is %s: %s', (password, text, shown) => {
-  const secrets = new Secrets(['postgres-1']);
-  secrets.registerFromSettings({ password });
-  expect(secrets.redact(text)).toBe(shown);
+  ['true', 'allowed: true'],
+  ['8080', 'listening on 8080'],
+  ['production', 'starting in production'],
+  ['0.0.0.0', 'bound to 0.0.0.0'],
+  ['server.js', 'at /app/server.js:12'],
+  ['/usr/lib/node_modules/.bin:/bin', 'at /app/node_modules/pg/client.js'],
+  ['http://payments:8080/v1/charges', 'http://payments:8080/v1/charges is down'],
+  ['Fix the error when a connection is refused', 'the error: connection refused'],
+  ['connectivity-7', 'lost the connection'],
+])('keeps a log readable although the environment has %s', (value, text) => {
+  expect(redact({ A: value }, text)).toBe(text);
+});
+
+it('hides the values of a command, but not its programs', () => {
+  const secrets = new Secrets();
+  secrets.registerCommand(['sh', '-c', 'PW=hunter1 lojad --anything hunter2 --other=hunter3 loja.conf']);
+  expect(secrets.redact('lojad loja.conf hunter1 hunter2 hunter3')).toBe(
+    'lojad loja.conf [redacted] [redacted] [redacted]',
+  );
+});
+
+it('keeps different values apart', () => {
+  const secrets = new Secrets();
+  secrets.register(['v123456', 'hunter1', 'hunter2']);
+  const shown = ['v123456', 'hunter1', 'hunter2', 'hunter1'].map((value) => secrets.getAlias(value));
+  expect(shown).toEqual(['v123456', '[redacted] 1', '[redacted] 2', '[redacted] 1']);
+});
+
+it.each([
+  ['lojinha', 'lojinha-1 is down', 'lojinha-1 is down'],
+  ['lojinha', 'pg://shop:lojinha@lojinha-1', 'pg://shop:[redacted]@lojinha-1'],
+  ['lojinha-123', 'lojinha-1 refused lojinha-123', 'lojinha-1 refused [redacted]'],
+])('does not reveal the password %s by hiding the name of a node', (password, text, shown) => {
+  expect(redact({ password }, text, ['lojinha-1'])).toBe(shown);
 });
 
 it('hides a secret in a key, and one that JSON has escaped', () => {
   const secrets = new Secrets();
-  secrets.registerFromSettings({ password: 'hunter"2sekret' });
+  secrets.register('hunter"2sekret');
   expect(secrets.redactJsonAndKeys({ 'hunter"2sekret': 1 })).toBe('{"[redacted]":1}');
   expect(secrets.redactJsonAndKeys({ body: JSON.stringify('hunter"2sekret') })).toEqual({
     body: '"[redacted]"',
   });
 });
 
-it.each([
-  ['q81ZrT0pLm4X', 'sent q81ZrT0pLm4X', 'sent [redacted]'],
-  [{ jar: ['sid=8f3a9c0d2b7e4f61; Path=/'] }, 'sid=8f3a9c0d2b7e4f61; Path=/', 'sid=[redacted]; Path=/'],
-  ['Xk39fjq2Lp', 'GET sess:Xk39fjq2Lp', 'GET sess:[redacted]'],
-  [{ user: { session: 'qwertzuiop' } }, 'sent qwertzuiop', 'sent [redacted]'],
-  [{ token: 'hunter' }, 'sent hunter', 'sent [redacted]'],
-  [{ role: 'administrator', home: 'http://127.0.0.1:80/' }, 'administrator at http://127.0.0.1:80/', null],
-])('hides the tokens in %j, and nothing else', (json, text, shown) => {
+it('keeps the shape of a request', () => {
   const secrets = new Secrets();
-  secrets.registerTokens(json);
-  expect(secrets.redact(text)).toBe(shown ?? text);
+  secrets.register(['qwertz12', 'asdfghjk']);
+  expect(secrets.disguise('SET qwertz12 1')).toBe('SET xxxxxx00 1');
+  expect(secrets.maskInRoute('POST /hooks/asdfghjk/events')).toBe('POST /hooks/••••••••/events');
 });

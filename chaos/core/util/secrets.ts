@@ -1,149 +1,141 @@
 /**
- * Keeps the secrets of the system under test out of the files of a run, because users share those files. The system may
- * repeat a secret in a log or in a response.
+ * Hides the private values that the lab knows, such as those of the job's environment, on the console and in the local
+ * files of a run. A value is private unless it is evidently harmless. Its name plays no part.
  *
- * Secrets are recognised in two ways. The values of settings with names such as `password` are registered, and are then
- * hidden wherever they appear. Other secrets are recognised by their context, as in `--password SECRET`.
+ * The lab cannot know the data of the system under test, so this is not enough for files that leave the machine. Those
+ * are made from what the lab can vouch for (../../report/shared/folder.ts).
  */
+import { existsSync } from 'node:fs';
+import { unescape as unescapeUrl } from 'node:querystring';
+import { parseJsonOrKeepText } from './json.ts';
+import { isPlainName, isPlainWord, mask } from './plain-words.ts';
 
 export const REDACTED = '[redacted]';
 
-const SECRET_WORDS = 'password|passwd|passphrase|requirepass|masterauth|secret|token|api[_-]?key';
-/** Matches the names of settings whose values are secret. */
-const SECRET_SETTING_NAME = new RegExp(
-  `(${SECRET_WORDS}|authorization|cookie|credentials|(^|[_.-])(pass|pwd|auth)|[_.-]key)$`,
-  'i',
-);
 /**
- * Each pattern finds a secret by the text around it, and captures the secret in its first group. The flag `d` makes a
- * match report the position of that group.
+ * The places in which URLs (RFC 3986), HTTP (RFC 9110) and cookies (RFC 6265) carry credentials. These are hidden even
+ * if they are not registered. The first group captures the credential, and the flag `d` reports its position.
  */
-const SECRET_CONTEXT_PATTERNS = [
+const CREDENTIAL_PATTERNS = [
   // Example: scheme://user:SECRET@host
   /:\/\/[^\s:/@]*:([^\s/"]+)@/dg,
+  // Example: /path?name=SECRET
+  /[?&][\w-]{1,50}=([^\s"'&]{8,})/dg,
   // Example: Bearer SECRET
   /\b(?:Bearer|Basic) +([\w.~+/=-]{16,})/dg,
-  // Example: Authorization: Scheme SECRET
-  /authorization["']?[:=] *["']?(?:\w+ +)?([^\s"']+)/dgi,
-  // Examples: password=SECRET and "password": "SECRET"
-  new RegExp(`(?:${SECRET_WORDS})(?:=["']?|": *")([^\\s"'&;]+)`, 'dgi'),
-  // Example: --db-password SECRET
-  new RegExp(`--[a-z-]{0,30}(?:${SECRET_WORDS}) +["']?([^\\s"'-][^\\s"']*)`, 'dgi'),
+  // Examples: Authorization: Scheme SECRET, and Cookie: SECRET
+  /\b(?:authorization|cookie)["']?: *["']?([^\r\n"']+)/dgi,
 ];
-/** In the response to a login, these names are secret too. In settings, they are often the name of a driver. */
-const SESSION_ID_NAME = /(session([_-]?id)?|sid|jwt)$/i;
-const AUTH_SCHEME_PREFIX = /^(Bearer|Basic) +/i;
+
+/** A shorter value occurs in almost any text by chance. */
+const MIN_VALUE_LENGTH = 4;
+/** A program may also print one part of a value, such as a cookie's content. Shorter parts are ignored. */
+const MIN_PART_LENGTH = 6;
+const PART_SEPARATORS = /[\s:/@?&=;,"'<>{}[\]]+/;
+/** In a value with blanks, such as a commit's message, a part that matches this pattern is an ordinary word. */
+const PROSE_WORD = /^\p{L}{1,12}[.!)]?$/u;
+/** Matches a port, a size, a duration, a version or an IPv4 address. */
+const SMALL_QUANTITY = /^(\d{1,5}[a-z%]{0,3}|v?\d{1,3}(\.\d{1,3}){1,3})$/i;
+/** Matches an absolute path or a list of such paths, and captures the first directory. */
+const FILE_PATH = /^(\/[\w.-]+)[\w.@+/: -]*$/;
+/** The directories that are usual in containers, although this machine may not have them. */
+const CONTAINER_DIRECTORIES = ['/app', '/data'];
 /**
- * Matches values that are too common to be secret, such as `true` in `ALLOW_EMPTY_PASSWORD=true`. Hiding them
- * everywhere would make the logs unreadable.
- */
-const TRIVIAL_VALUE = /^(.{0,3}|true|false|none)$/i;
-/**
- * The lab truncates long responses, possibly in the middle of a secret. It therefore also hides fragments of secrets,
- * which are their substrings of this length. A shorter secret is hidden only as a whole.
+ * The lab truncates long responses, possibly in the middle of a value. It therefore also hides fragments of values,
+ * which are their substrings of this length. A shorter value is hidden only as a whole.
  */
 const FRAGMENT_LENGTH = 8;
 /** Matches the keys and values that the lab's own clients write, which are never secret. */
 const LAB_GENERATED_VALUE = /^(v|key-)\d+$/;
 
-/**
- * Each pattern finds words that are long enough to be tokens. The first matches a whole text, such as a JWT or Base64.
- * The second matches parts of a text, such as the value in a cookie, and ends at slashes and dots to leave URLs alone.
- */
-const LONG_WORD_PATTERNS = [/^[\w.~+/=%-]{12,}$/g, /[\w+%-]{16,}/g];
-/** Matches a word that looks random, because it has a digit or because its case changes at least three times. */
-const RANDOM_LOOKING_WORD = /\d|(?:[a-z][A-Z].*?){3}/;
-
 /** A range of a text, from `start` up to but not including `end`. */
 interface Span {
   readonly start: number;
   end: number;
-  /**
-   * False if the range matches a secret, but is also part of a public name such as a node's name. Such a range is
-   * hidden only if it is merged with a range that must be hidden.
-   */
-  mustHide: boolean;
 }
 
-/** Collects the secrets of one system, and removes them from texts and from JSON values. */
+/** Collects the private values of one system, and removes them from texts and from JSON values. */
 export class Secrets {
-  readonly #fragmentsByLength = new Map<number, Set<string>>();
+  readonly #fragments = new Set<string>();
+  /** The first characters of each fragment, as a number. Most positions of a long log need no further lookup. */
+  readonly #fragmentHeads = new Set<number>();
+  /** The values with blanks. They are hidden only as a whole, because their fragments occur in ordinary sentences. */
+  readonly #phrases = new Set<string>();
   /** Maps each value that contains a secret to the placeholder that replaces it in the history of the run. */
   readonly #aliases = new Map<string, string>();
   readonly #publicNames: readonly string[];
 
   /**
    * @param publicNames names that the files of a run always show, such as the names of nodes. Suppose that a node and
-   *   its password are both `redis`. Hiding the node's name would reveal the password. A public name is therefore
-   *   hidden only in a context such as `password=redis`, or as part of a longer secret.
+   *   its password are both `billing`. Hiding the node's name would reveal the password. A public name is therefore
+   *   hidden only in the place of a credential, or as part of a longer value.
    */
   constructor(publicNames: readonly string[] = []) {
     this.#publicNames = publicNames;
   }
 
-  /**
-   * Searches settings of any shape recursively, and registers the secrets in them.
-   *
-   * @param expandPlaceholders replaces the placeholders in a string of the settings with their values
-   * @param settingName the name under which `settings` is stored in its parent
-   */
-  registerFromSettings(
-    settings: unknown,
-    expandPlaceholders = (text: string): string => text,
-    settingName = '',
-  ): void {
-    if (typeof settings === 'string') {
-      const text = expandPlaceholders(settings);
-      if (SECRET_SETTING_NAME.test(settingName)) this.#addSecret(text.replace(AUTH_SCHEME_PREFIX, ''));
-      for (const { start, end } of findSecretsByContext(text)) this.#addSecret(text.slice(start, end));
-    } else if (Array.isArray(settings)) {
-      // An array may be a command such as ['--password', 'SECRET'], so each item is named by the item before it.
-      for (const [index, item] of settings.entries()) {
-        const previousItem = String(settings[index - 1]);
-        this.registerFromSettings(item, expandPlaceholders, previousItem);
-      }
-    } else if (typeof settings === 'object' && settings !== null) {
-      for (const [key, value] of Object.entries(settings))
-        this.registerFromSettings(value, expandPlaceholders, key);
+  /** Registers every string in a value of any shape, such as an environment or the response to a login. */
+  register(values: unknown): void {
+    for (const text of listStrings(values)) {
+      const json = /^\s*[[{]/.test(text) ? parseJsonOrKeepText(text) : text;
+      if (typeof json === 'string') this.#registerText(text.trim());
+      else this.register(json);
     }
   }
 
   /**
-   * Registers the secrets in a JSON value that is likely to hold credentials, such as the response to a login. Unlike
-   * `registerFromSettings`, this method also registers every string that looks like a token, whatever its name is.
+   * Registers the values in a command line: those of long options and of assignments, and the credentials in URLs. The
+   * other arguments name programs and files, which a stack trace must be able to show.
    */
-  registerTokens(json: unknown): void {
-    this.registerFromSettings(json);
-    for (const text of listSessionIds(json)) this.#addSecret(text);
+  registerCommand(command: unknown): void {
+    const commandLine = listStrings(command).join(' ');
+    const values = commandLine.matchAll(/(?:(?<!\S)--[\w-]+ +(?!-)|\w=)["']?([^\s"']+)/g);
+    this.register(Array.from(values, ([, value]) => value));
+    this.register(findCredentials(commandLine).map(({ start, end }) => commandLine.slice(start, end)));
+  }
 
-    for (const text of listStrings(json)) {
-      const longWords = LONG_WORD_PATTERNS.flatMap((pattern) => text.match(pattern) ?? []);
-      for (const word of longWords) {
-        if (RANDOM_LOOKING_WORD.test(word)) this.#addSecret(word);
-      }
+  /** Registers the environments and the options of compose services. */
+  registerFromSettings(settings: unknown): void {
+    if (typeof settings !== 'object' || settings === null) return;
+
+    for (const [name, value] of Object.entries(settings)) {
+      if (name === 'environment') this.register(value);
+      else if (['command', 'entrypoint', 'test'].includes(name)) this.registerCommand(value);
+      else this.registerFromSettings(value);
     }
   }
 
-  /** Registers all secrets that the other instance has registered. */
+  /** Registers all values that the other instance has registered. */
   copyFrom(other: Secrets): void {
-    for (const [length, otherFragments] of other.#fragmentsByLength) {
-      const existingFragments = this.#fragmentsByLength.get(length) ?? [];
-      this.#fragmentsByLength.set(length, new Set([...otherFragments, ...existingFragments]));
-    }
+    for (const fragment of other.#fragments) this.#addFragment(fragment);
+    for (const phrase of other.#phrases) this.#phrases.add(phrase);
   }
 
-  /** Returns the text with each secret replaced by `[redacted]`. */
-  redact(text: string): string {
-    const spans = mergeSpans([...findSecretsByContext(text), ...this.#findFragments(text)]);
+  /** Returns whether a value is evidently harmless, such as `true`, `8080`, `production` or the name of a service. */
+  isHarmless(value: string): boolean {
+    if (value.length < MIN_VALUE_LENGTH || SMALL_QUANTITY.test(value)) return true;
+    if (this.#publicNames.includes(value)) return true;
+    // A file name such as `server.js` is harmless too.
+    if (value.split('.', 3).every(isPlainWord) && isPlainName(value)) return true;
 
-    let redactedText = '';
-    let position = 0;
-    for (const { start, end, mustHide } of spans) {
-      if (!mustHide) continue;
-      redactedText += text.slice(position, start) + REDACTED;
-      position = end;
-    }
-    return redactedText + text.slice(position);
+    const firstDirectory = FILE_PATH.exec(value)?.[1];
+    if (firstDirectory === undefined) return false;
+    return CONTAINER_DIRECTORIES.includes(firstDirectory) || existsSync(firstDirectory);
+  }
+
+  /** Returns the text with each private value replaced by `[redacted]`. */
+  redact(text: string): string {
+    return this.#replace(text, () => REDACTED);
+  }
+
+  /** Masks each private value in the path of a URL, and keeps the length of each segment. */
+  maskInRoute(route: string): string {
+    return this.#replace(route, (value) => value.split('/').map(mask).join('/'));
+  }
+
+  /** Replaces the letters and digits of each private value with `x` and `0`, so that the text keeps its shape. */
+  disguise(text: string): string {
+    return this.#replace(text, (value) => value.replaceAll(/\p{L}/gu, 'x').replaceAll(/\d/g, '0'));
   }
 
   /**
@@ -169,9 +161,8 @@ export class Secrets {
    */
   redactJsonAndKeys(json: unknown): unknown {
     const redactedJson = this.redactJson(json);
-    const text = JSON.stringify(redactedJson);
-    const redactedText = this.redact(text);
-    return redactedText === text ? redactedJson : redactedText;
+    const hasPrivateKey = listKeys(json).some((key) => this.redact(key) !== key);
+    return hasPrivateKey ? this.redact(JSON.stringify(redactedJson)) : redactedJson;
   }
 
   /**
@@ -186,56 +177,110 @@ export class Secrets {
     return alias;
   }
 
-  /** Finds every occurrence of a fragment of a registered secret. */
-  #findFragments(text: string): readonly Span[] {
-    const spans: Span[] = [];
-    for (const [length, fragments] of this.#fragmentsByLength) {
-      for (let start = 0; start + length <= text.length; start += 1) {
-        const substring = text.slice(start, start + length);
-        if (!fragments.has(substring)) continue;
+  #replace(text: string, getReplacement: (value: string) => string): string {
+    const valueSpans = mergeSpans(this.#findFragments(text)).filter((span) => !this.#isPublic(text, span));
 
-        const isPartOfPublicName = this.#publicNames.some((name) => name.includes(substring));
-        spans.push({ start, end: start + length, mustHide: !isPartOfPublicName });
+    let result = '';
+    let position = 0;
+    for (const { start, end } of mergeSpans([
+      ...findCredentials(text),
+      ...this.#findPhrases(text),
+      ...valueSpans,
+    ])) {
+      result += text.slice(position, start) + getReplacement(text.slice(start, end));
+      position = end;
+    }
+    return result + text.slice(position);
+  }
+
+  #findPhrases(text: string): readonly Span[] {
+    const spans: Span[] = [];
+    for (const phrase of this.#phrases) {
+      for (let start = text.indexOf(phrase); start !== -1; start = text.indexOf(phrase, start + 1))
+        spans.push({ start, end: start + phrase.length });
+    }
+    return spans;
+  }
+
+  /** Finds every occurrence of a fragment of a registered value. */
+  #findFragments(text: string): Span[] {
+    const spans: Span[] = [];
+    for (let start = 0; start + MIN_VALUE_LENGTH <= text.length; start += 1) {
+      if (!this.#fragmentHeads.has(getHead(text, start))) continue;
+
+      for (
+        let end = Math.min(start + FRAGMENT_LENGTH, text.length);
+        end >= start + MIN_VALUE_LENGTH;
+        end -= 1
+      ) {
+        if (this.#fragments.has(text.slice(start, end))) spans.push({ start, end });
       }
     }
     return spans;
   }
 
-  /** Registers a secret in each encoding in which it may appear. */
-  #addSecret(secret: string): void {
-    if (TRIVIAL_VALUE.test(secret)) return;
+  /** Returns whether a match is only a public name or a plain word, which a private value happens to contain too. */
+  #isPublic(text: string, { start, end }: Span): boolean {
+    const match = text.slice(start, end);
+    if (this.#publicNames.some((name) => name.includes(match))) return true;
 
-    // Secrets may come from the output of `docker compose config`, which prints each dollar sign twice.
-    const plainBytes = Buffer.from(secret.replaceAll('$$', '$'));
-    const plainText = plainBytes.toString();
-    const urlEncoded = encodeURIComponent(plainText);
-    // The slice removes the enclosing quotes.
-    const jsonEscaped = JSON.stringify(plainText).slice(1, -1);
-    const base64Encoded = plainBytes.toString('base64');
-
-    for (const encoding of [secret, plainText, urlEncoded, jsonEscaped, base64Encoded])
-      this.#addFragments(encoding);
+    const lettersBefore = /[a-z]*$/i.exec(text.slice(Math.max(0, start - FRAGMENT_LENGTH), start))?.[0];
+    const lettersAfter = /^[a-z]*/i.exec(text.slice(end, end + FRAGMENT_LENGTH))?.[0];
+    const candidates = [
+      match.replace(/^[\W_]/, '').replace(/[\W_]$/, ''),
+      `${lettersBefore}${match}${lettersAfter}`,
+    ];
+    return candidates.some(isPlainWord);
   }
 
-  #addFragments(secret: string): void {
-    const length = Math.min(secret.length, FRAGMENT_LENGTH);
-    const fragments = this.#fragmentsByLength.get(length) ?? new Set();
-    for (let start = 0; start + length <= secret.length; start += 1)
-      fragments.add(secret.slice(start, start + length));
-    this.#fragmentsByLength.set(length, fragments);
+  #registerText(text: string): void {
+    if (this.isHarmless(text)) return;
+
+    const hasBlanks = /\s/.test(text);
+    // The scheme, the host and the route of a URL appear in many errors, so only its parts are registered.
+    const isUrl = /^([a-z][\w+.:-]*:\/\/|\/[a-z\d]+(\/|$))/.test(text);
+    if (hasBlanks) this.#phrases.add(text.replaceAll('$$', '$'));
+    else if (!isUrl) this.#addValue(text);
+
+    for (const { start, end } of findCredentials(text)) this.#registerText(text.slice(start, end));
+
+    for (const part of text.split(PART_SEPARATORS)) {
+      const isOrdinary = this.isHarmless(part) || (hasBlanks && PROSE_WORD.test(part));
+      if (part.length >= MIN_PART_LENGTH && !isOrdinary) this.#addValue(part);
+    }
+  }
+
+  /** Registers a value in each encoding in which it may appear. */
+  #addValue(value: string): void {
+    // Values may come from the output of `docker compose config`, which prints each dollar sign twice.
+    const plainBytes = Buffer.from(value.replaceAll('$$', '$'));
+    const plainText = plainBytes.toString();
+    const encodings = [
+      value,
+      plainText,
+      encodeURIComponent(plainText),
+      unescapeUrl(plainText),
+      // The slice removes the enclosing quotes.
+      JSON.stringify(plainText).slice(1, -1),
+      plainBytes.toString('base64'),
+    ];
+
+    for (const encoding of new Set(encodings)) {
+      const length = Math.min(encoding.length, FRAGMENT_LENGTH);
+      for (let start = 0; start + length <= encoding.length; start += 1)
+        this.#addFragment(encoding.slice(start, start + length));
+    }
+  }
+
+  #addFragment(fragment: string): void {
+    this.#fragments.add(fragment);
+    this.#fragmentHeads.add(getHead(fragment, 0));
   }
 }
 
-/** Lists the strings that are session ids by their name. A random-looking word that is the whole value is one too. */
-function listSessionIds(json: unknown): readonly string[] {
-  if (typeof json === 'string')
-    return /^\S{8,}$/.test(json) && RANDOM_LOOKING_WORD.test(json) && !URL.canParse(json) ? [json] : [];
-  if (typeof json !== 'object' || json === null) return [];
-
-  return Object.entries(json).flatMap(([name, value]) => {
-    if (typeof value !== 'string') return listSessionIds(value);
-    return SESSION_ID_NAME.test(name) ? [value] : [];
-  });
+/** Returns the environment variable that supplies a redacted variable of a target, such as `LAB_VAR_API_KEY`. */
+export function getVariableEnvName(variableName: string): string {
+  return `LAB_VAR_${variableName.toUpperCase().replaceAll('-', '_')}`;
 }
 
 /** Lists the string values at any depth of a JSON value. */
@@ -244,29 +289,35 @@ function listStrings(json: unknown): readonly string[] {
   return typeof json === 'object' && json !== null ? Object.values(json).flatMap(listStrings) : [];
 }
 
-/** Finds the ranges of the text whose context marks them as secret, such as the password in a URL. */
-function findSecretsByContext(text: string): readonly Span[] {
-  const matches = SECRET_CONTEXT_PATTERNS.flatMap((pattern) => [...text.matchAll(pattern)]);
-  const firstGroupRanges = matches.map((match) => match.indices?.[1]).filter((range) => range !== undefined);
-  return firstGroupRanges.map(([start, end]) => ({ start, end, mustHide: true }));
+/** Lists the keys of the objects at any depth of a JSON value. */
+function listKeys(json: unknown): readonly string[] {
+  if (typeof json !== 'object' || json === null) return [];
+  return [...(Array.isArray(json) ? [] : Object.keys(json)), ...Object.values(json).flatMap(listKeys)];
 }
 
-/**
- * Merges spans that overlap or touch, and returns them in order. A merged span must be hidden if any of its parts must
- * be hidden. The function modifies its argument.
- */
+/** Packs the first characters at a position into a small integer. Different characters may give the same number. */
+function getHead(text: string, start: number): number {
+  let head = 0;
+  for (let index = start; index < start + MIN_VALUE_LENGTH; index += 1)
+    head = (head << 7) | (text.charCodeAt(index) & 0x7f);
+  return head;
+}
+
+function findCredentials(text: string): readonly Span[] {
+  const matches = CREDENTIAL_PATTERNS.flatMap((pattern) => [...text.matchAll(pattern)]);
+  const firstGroupRanges = matches.map((match) => match.indices?.[1]).filter((range) => range !== undefined);
+  return firstGroupRanges.map(([start, end]) => ({ start, end }));
+}
+
+/** Merges spans that overlap or touch, and returns them in order. The function modifies its argument. */
 function mergeSpans(spans: Span[]): readonly Span[] {
   spans.sort((a, b) => a.start - b.start);
 
   const mergedSpans: Span[] = [];
   for (const span of spans) {
     const previousSpan = mergedSpans.at(-1);
-    if (previousSpan === undefined || span.start > previousSpan.end) {
-      mergedSpans.push(span);
-    } else {
-      previousSpan.end = Math.max(previousSpan.end, span.end);
-      if (span.mustHide) previousSpan.mustHide = true;
-    }
+    if (previousSpan === undefined || span.start > previousSpan.end) mergedSpans.push(span);
+    else previousSpan.end = Math.max(previousSpan.end, span.end);
   }
   return mergedSpans;
 }

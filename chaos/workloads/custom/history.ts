@@ -14,7 +14,11 @@ export type CustomCall = Call<z.infer<typeof CustomCallInput>>;
 
 /** Recognises the calls of a user's workloads by the shape of their input. */
 export function isCustomCall(call: Call | null): call is CustomCall {
-  return CustomCallInput.safeParse(call?.input).success;
+  return isCustomCallInput(call?.input);
+}
+
+export function isCustomCallInput(input: unknown): boolean {
+  return CustomCallInput.safeParse(input).success;
 }
 
 /**

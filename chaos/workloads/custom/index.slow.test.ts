@@ -71,14 +71,16 @@ describe('the claims about items', () => {
 
   it('quote the evidence of a duplicate, without its secrets', async () => {
     const { shop, orders, outage } = shopWith('ships twice');
-    const evidence = 'parcels A and B, token=hunter22';
+    const evidence = 'parcels A and B, at /track?t=hunter2222';
     const list = (): Item[] =>
       shop.orders.map((item) => (typeof item === 'string' ? item : { ...item, evidence }));
 
     const { checks } = await played({ workloads: { orders: { ...orders, list } }, faults: { outage } });
 
     const duplicates = checks.find(({ checker }) => checker === 'no-duplicates')?.violations;
-    expect(duplicates?.[0]?.what).toMatch(/was processed 2 times: parcels A and B, token=\[redacted\]$/);
+    expect(duplicates?.[0]?.what).toMatch(
+      /was processed 2 times: parcels A and B, at \/track\?t=\[redacted\]$/,
+    );
   });
 
   it('say what a list without counts cannot show', async () => {

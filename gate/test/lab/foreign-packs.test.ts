@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { LATTICE } from '../../target.ts';
 import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
@@ -84,7 +84,7 @@ describe('the pack of the gate of a target', () => {
 describe('the pack of a scenario', () => {
   it.each(['etcd/calm', 'calm on 5 containers  PASS'])('named %j is refused', async (name) => {
     const [{ directory, results }] = (await gateOf([])).attempts as [GateAttempt];
-    for (const file of readdirSync(directory).map((one) => path.join(directory, one)))
+    for (const file of globSync(path.join(directory, '*.*')))
       writeFileSync(file, readFileSync(file, 'utf8').replaceAll('"calm"', `"${name}"`));
     await expect(verifiedPack(directory, { ...results, run: results.runId })).rejects.toThrow(
       'has an invalid name',
