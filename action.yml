@@ -31,12 +31,15 @@ inputs:
   artifact:
     description: name of the artifact with the reports; a shard appends its number, as in chaos-results-shard-2
     default: chaos-results
+  upload-private:
+    description: true to upload the local reports too, whose logs and responses may contain secrets and customers' data
+    default: 'false'
 outputs:
   verdict:
     description: pass, fail, inconclusive or error
     value: ${{ steps.lab.outputs.verdict }}
   report:
-    description: the directory with the reports and junit.xml
+    description: the directory that is uploaded, with the reports and junit.xml
     value: ${{ steps.lab.outputs.report }}
 runs:
   using: composite
@@ -60,6 +63,7 @@ runs:
         AETHEL_LAB_BASELINE: ${{ inputs.baseline }}
         AETHEL_LAB_DURATION: ${{ inputs.duration }}
         AETHEL_LAB_ONLY: ${{ inputs.only }}
+        UPLOAD_PRIVATE: ${{ inputs.upload-private }}
       run: |
         export AETHEL_LAB_RESULTS=$RUNNER_TEMP/chaos-results AETHEL_LAB_SHARDS=$RUNNER_TEMP/chaos-shards
         export AETHEL_LAB_BUILD_NUMBER=$GITHUB_RUN_NUMBER
@@ -67,7 +71,9 @@ runs:
         "$GITHUB_ACTION_PATH/.ci/check-target" || code=$?
         verdicts=(pass fail inconclusive)
         echo "verdict=${verdicts[$code]:-error}" >>"$GITHUB_OUTPUT"
-        echo "report=$(readlink -m "$AETHEL_LAB_RESULTS/latest")" >>"$GITHUB_OUTPUT"
+        report=$(readlink -m "$AETHEL_LAB_RESULTS/latest")
+        if [ "$UPLOAD_PRIVATE" != true ] && [ ! -f "$report/SHAREABLE.txt" ]; then report=$report/shared; fi
+        echo "report=$report" >>"$GITHUB_OUTPUT"
         echo "suffix=${AETHEL_LAB_SHARD:+-shard-${AETHEL_LAB_SHARD%/*}}" >>"$GITHUB_OUTPUT"
         exit "$code"
     - name: keep the reports

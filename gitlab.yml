@@ -11,6 +11,8 @@
 #   AETHEL_LAB_DURATION     for a sweep, a time such as 10m, after which the job passes if it has found nothing new
 #   AETHEL_LAB_ONLY         for a sweep, the kinds of fault point, separated by blanks; default all
 #   AETHEL_LAB_SHARDS       for merge, the directory with the shards' artifacts; default chaos-results
+#   UPLOAD_PRIVATE_RESULTS  true to upload the local reports too, whose logs and responses may contain private data
+#   DOCKER_CLI_IMAGE        the image that supplies Compose and buildx; default docker:cli, which has the current ones
 #
 # With `parallel: 3`, each job runs one shard. AETHEL_LAB_SHARD, such as 2/3, selects a shard by hand.
 #
@@ -32,18 +34,33 @@
     - git -C "$lab" init --quiet
     - git -C "$lab" fetch --quiet --depth 1 "${AETHEL_LAB_REPOSITORY:?}" "${AETHEL_LAB_COMMIT:?}"
     - git -C "$lab" checkout --quiet FETCH_HEAD
-    # This installs the docker command and its plugins, which the image lacks.
+    # This installs the docker command, which the image lacks.
     - '"$lab/scripts/bootstrap/docker-engine.sh"'
+    # Debian's Compose refuses files that work on developers' machines. Plugins in /usr/local take precedence over it.
+    - |
+      cli=$(docker create "${DOCKER_CLI_IMAGE:-docker:cli}")
+      mkdir -p /usr/local/lib/docker/cli-plugins
+      docker cp "$cli:/usr/local/libexec/docker/cli-plugins/." /usr/local/lib/docker/cli-plugins
+      docker rm --volumes "$cli" >/dev/null
+      docker compose version
   script:
     - |
-      export AETHEL_LAB_BUILD_NUMBER=$CI_PIPELINE_IID
+      # The local results stay outside the project, where no artifact can include them.
+      AETHEL_LAB_RESULTS=$(mktemp -d)
+      export AETHEL_LAB_RESULTS AETHEL_LAB_BUILD_NUMBER=$CI_PIPELINE_IID
       if [ "${CI_NODE_TOTAL:-1}" -gt 1 ]; then
         export AETHEL_LAB_SHARD=${AETHEL_LAB_SHARD:-$CI_NODE_INDEX/$CI_NODE_TOTAL}
       fi
       code=0
       "$lab/.ci/check-target" || code=$?
-      # GitLab does not follow the link `latest`.
-      if [ -f chaos-results/latest/junit.xml ]; then cp chaos-results/latest/junit.xml chaos-results/; fi
+      results=$(readlink -m "$AETHEL_LAB_RESULTS/latest")
+      upload=$results/shared
+      if [ "${UPLOAD_PRIVATE_RESULTS-}" = true ] || [ -f "$results/SHAREABLE.txt" ]; then upload=$results; fi
+      if [ -d "$upload" ]; then
+        mkdir -p chaos-results
+        cp -r "$upload" "chaos-results/${results##*/}"
+        if [ -f "$upload/junit.xml" ]; then cp "$upload/junit.xml" chaos-results/; fi
+      fi
       exit "$code"
   artifacts:
     when: always

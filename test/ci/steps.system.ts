@@ -2,9 +2,14 @@
  * The shell steps of action.yml and gitlab.yml run on a small project, each in a new container. They install the lab
  * from the last commit, and upload nothing. Needs Docker, npm's registry and Debian's.
  */
-import { readFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
+import { condaFile } from '../../chaos/test/support/conda.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { docker } from '../../chaos/test/support/docker.ts';
+import { COMPOSE_VERSIONS } from '../support/compose-versions.ts';
 import { REPOSITORY, withRunner, type Runner } from './runner.ts';
 
 /** The whole gate, which holds, and one scenario that must fail. */
@@ -111,11 +116,14 @@ async function installAction(runner: Runner): Promise<ActionStep> {
 
 async function gitlab(runner: Runner): Promise<void> {
   const job = Template.parse(yamlAt('gitlab.yml'))['.aethel-chaos'];
+  const cliImage = await buildCliImage();
   // GitLab runs both lists in one shell. Here the lab is fetched once for both cases, so its variables are saved.
   await runner.must([...job.before_script, 'declare -p lab >/tmp/variables'].join('\n'), {
     AETHEL_LAB_REPOSITORY: `file://${REPOSITORY}`,
     AETHEL_LAB_COMMIT: runner.commit,
+    DOCKER_CLI_IMAGE: cliImage,
   });
+  await runner.must(`test "$(docker compose version --short)" = ${COMPOSE_VERSIONS.current}`);
   for (const { inputs, verdict } of CASES) {
     const env = Object.fromEntries(
       Object.entries(inputs).map(([name, value]) => [
@@ -134,6 +142,21 @@ async function gitlab(runner: Runner): Promise<void> {
   const sweep = { AETHEL_LAB_MODE: 'sweep', AETHEL_LAB_TARGET: 'payments.yml', AETHEL_LAB_ONLY: 'message' };
   await runner.must(['source /tmp/variables', ...job.script].join('\n'), { ...shard, ...sweep });
   await runner.must(`grep -q 'GET /' ${job.artifacts.reports.junit}`);
+  await runner.must(`test -z "$(find chaos-results -name '*.log')"`);
+}
+
+/** Builds a stand-in for the image docker:cli, with the current Compose in the same place. */
+async function buildCliImage(): Promise<string> {
+  const image = 'aethel/docker-cli:test';
+  const context = newDirectory();
+  const compose = condaFile(`docker-compose=${COMPOSE_VERSIONS.current}`, 'bin/docker-compose');
+  copyFileSync(compose, path.join(context, 'docker-compose'));
+  writeFileSync(
+    path.join(context, 'Dockerfile'),
+    'FROM scratch\nCOPY docker-compose /usr/local/libexec/docker/cli-plugins/\nCMD ["sh"]\n',
+  );
+  await docker(['build', '--quiet', '--tag', image, context]);
+  return image;
 }
 
 function yamlAt(name: string): unknown {
