@@ -16,6 +16,7 @@ import {
   readScenarioFile,
   toScenario,
 } from '../core/scenario/file.ts';
+import { ScenarioUnsupportedError } from '../core/run-context.ts';
 import type { Target } from '../core/target.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import type { TargetWorkload } from '../core/workload.ts';
@@ -93,6 +94,17 @@ describe('a failed gate', () => {
     const places = [path.join(directory, 'shared'), path.join(directory, 'junit.xml'), jobSummary];
     expect(findCanaries(canaries, ...places, await pack(directory))).toEqual([]);
     expect(findCanaries(canaries, directory)).toContain('start in report.html');
+  });
+
+  it('shares a run that had no schedule, because its scenario does not fit', async () => {
+    const shop = createShop();
+    const createSchedule = (): never => {
+      throw new ScenarioUnsupportedError('it needs three nodes');
+    };
+    const gate = shop.gate.map(({ scenario }) => ({ scenario: { ...scenario, createSchedule } }));
+
+    const { directory } = await runGate({ ...shop, gate });
+    expect(readFileSync(path.join(directory, 'junit.xml'), 'utf8')).toContain('it needs three nodes');
   });
 
   it('packs its local files only on request', async () => {

@@ -16,10 +16,10 @@ const PROTOCOL_WORDS = `
   udp unsub unsubscribe update upsert values websocket where ws`;
 
 const SETTING_WORDS = `
-  all allow alpha always amd apache apk arm async atomic auto bash beta bin both busy central cjs compose console
-  critical crit css csv db debian debug default deny dev development disable django docker dumb east elasticsearch
-  enable etcd everysec example false fast fatal flask full gevent gunicorn gzip haproxy high html ini java
-  javascript jpg js json latest lax lib linux local localhost low main majority mariadb master max md medium
+  all allow alpha always amd apache apk appendonlydir arm async atomic auto bash beta bin both busy central cjs
+  compose console crit critical css csv db debian debug default deny dev development disable django docker dumb east
+  elasticsearch enable etcd everysec example false fast fatal flask full gevent gunicorn gzip haproxy high html ini
+  java javascript jpg js json latest lax lib linux local localhost low main majority mariadb master max md medium
   memcached memory min minio mjs mode mongo mongodb mysql never nginx no node noeviction none normal notice npm null
   off on once optional paper pdf php plain png postgres postgresql prefer primary prod production py python quorum
   rabbitmq rails rb redis relaxed remote replica require root ruby runner safe secondary serializable sh silent

@@ -2,7 +2,7 @@
  * Derives the shared files of a run from its local files (see ./folder.ts). They are a complete run, which the commands
  * `verify` and `replay` accept.
  */
-import { rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { CheckerResult } from '../../core/checker.ts';
 import { History } from '../../core/history/history.ts';
@@ -12,8 +12,8 @@ import type { Schedule } from '../../core/nemesis/schedule.ts';
 import { createAbort, parseAbort } from '../../core/run/abort.ts';
 import type { Abort } from '../../core/run/abort.ts';
 import { HistoryEvaluator } from '../../core/run/history-evaluator.ts';
-import type { Proof, Run, RunResults } from '../../core/run/results.ts';
-import { readRunPlan, RUN_FILES, writeJson } from '../../core/run/run-directory.ts';
+import type { Proof, Run, RunPlan, RunResults } from '../../core/run/results.ts';
+import { RUN_FILES, writeJson } from '../../core/run/run-directory.ts';
 import type { RunOptions } from '../../core/run/run.ts';
 import { computeRunVerdict, listUnprovenReasons } from '../../core/run/verdict.ts';
 import { Secrets } from '../../core/util/secrets.ts';
@@ -39,10 +39,7 @@ export async function writeSharedRun(localRun: Run, options: SharingOptions): Pr
   const reducer = new HistoryReducer(localResults.nodes, secrets);
 
   // The schedule comes first, so that the reducer knows the masked words of every fault.
-  const plan = readRunPlan(localRun.directory);
-  const schedule = reduceSchedule(plan.schedule, reducer, secrets);
-  const says = reducer.reduceDescription(localResults.says);
-  writeJson(directory, RUN_FILES.schedule, { ...plan, says, schedule });
+  writeSharedPlan(localRun.directory, directory, reducer, secrets);
 
   const evaluator = new HistoryEvaluator(options.target, options.scenario, localResults.nodes);
   const sharedOps = reduceHistory(localRun.directory, reducer, options.onOperation);
@@ -60,7 +57,7 @@ export async function writeSharedRun(localRun: Run, options: SharingOptions): Pr
   };
   const results: RunResults = {
     ...localResults,
-    says,
+    says: reducer.reduceDescription(localResults.says),
     reasons: computeRunVerdict(findings).reasons,
     unproven: listUnprovenReasons(findings)[0] ?? null,
     ...(localResults.chapters === undefined ? {} : { chapters: evaluator.chapters }),
@@ -130,6 +127,26 @@ async function evaluateSharedHistory(
 
 function formatVerdicts(checks: RunResults['checks']): string {
   return checks.map(({ checker, verdict }) => `${checker} ${verdict}`).join();
+}
+
+function writeSharedPlan(
+  localDirectory: string,
+  sharedDirectory: string,
+  reducer: HistoryReducer,
+  secrets: Secrets,
+): void {
+  // A scenario that does not fit its cluster has no schedule.
+  const file = path.join(localDirectory, RUN_FILES.schedule);
+  if (!existsSync(file)) return;
+
+  // The schema of a replay would refuse a test with more steps than a scenario may have.
+  const plan = JSON.parse(readFileSync(file, 'utf8')) as RunPlan;
+  const schedule = reduceSchedule(plan.schedule, reducer, secrets);
+  writeJson(sharedDirectory, RUN_FILES.schedule, {
+    ...plan,
+    says: reducer.reduceDescription(plan.says),
+    schedule,
+  });
 }
 
 function reduceSchedule(schedule: Schedule, reducer: HistoryReducer, secrets: Secrets): Schedule {
