@@ -20,6 +20,9 @@ const DELETE_PREFIX_PATH = '/api/lattice/delete-prefix';
 const IDEMPOTENCY_KEY_BYTES = 16;
 
 type BatchOptions = Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'>;
+type DeletePrefixOptions = Omit<BatchOptions, 'signatures'> & {
+  readonly onBatch?: (result: BatchWriteResult) => void;
+};
 /** An entry together with the concurrent writes of its key that lost against it. */
 type EntryWithSiblings<T> = Entry<T> & { readonly siblings: readonly Sibling<T>[] };
 
@@ -72,11 +75,13 @@ export class LatticeClient {
   }
 
   /**
-   * Sets the value of a key, and resolves when the write is durable.
+   * Sets the value of a key, and resolves when a majority of the members have the write on disk. If the node reaches
+   * no majority, it stores the write all the same, and the result has `confirmed: false`.
    *
    * @throws TypeError if JSON cannot represent the value exactly.
    * @example
-   * await client.put('user/ada', { name: 'Ada' }, { w: 'majority' });
+   * const { confirmed, acks } = await client.put('user/ada', { name: 'Ada' });
+   * if (!confirmed) console.warn(`The write is on only ${acks} nodes so far.`);
    * await client.put('session/ada', 'open', { ttlMs: 900_000 });
    */
   async put(key: string, value: Json, options: PutOptions = {}): Promise<WriteResult> {
@@ -88,7 +93,7 @@ export class LatticeClient {
    * Deletes a key.
    *
    * @returns Null if the key already had no value. That includes the case in which an earlier attempt of this same call
-   *   deleted the key, but its response was lost.
+   *   deleted the key, but its response was lost. Null does not tell how many members have the delete.
    * @example
    * await client.delete('user/ada', { w: 'majority' });
    */
@@ -131,11 +136,12 @@ export class LatticeClient {
    * Deletes all keys that have this prefix, 1,000 at a time. If the call fails, some of the keys may already be
    * deleted, and calling it again deletes the rest.
    *
+   * @param options.onBatch Receives the result of each batch of deletes, which tells whether the batch is `confirmed`.
    * @returns The number of deleted keys. It excludes the keys that were deleted by an attempt whose response was lost.
    * @example
    * const deletedCount = await client.deletePrefix('cart/');
    */
-  async deletePrefix(prefix: string, options: Omit<BatchOptions, 'signatures'> = {}): Promise<number> {
+  async deletePrefix(prefix: string, options: DeletePrefixOptions = {}): Promise<number> {
     const sentAt = performance.now();
     // A session token names this client's earlier writes, which the responding node must have.
     const session = this.#session.getTokenForRange({ prefix });
@@ -157,6 +163,7 @@ export class LatticeClient {
 
       const deletedKeys = page.entries.map((entry) => entry.key);
       for (const token of sessionTokens) this.#session.recordWrite(deletedKeys, token, sentAt);
+      options.onBatch?.(page);
       deletedCount += deletedKeys.length;
       continueAfterKey = page.next_after;
     } while (continueAfterKey !== null);

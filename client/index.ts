@@ -13,6 +13,7 @@ export type {
   Acknowledgement,
   BatchEntry,
   Change,
+  Confirmation,
   Entry,
   Json,
   Sibling,

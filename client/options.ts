@@ -34,10 +34,11 @@ export interface ClientOptions {
 export interface WriteOptions {
   /**
    * How many members must have the write on disk before the call succeeds, including the node that receives the write.
-   * A value such as `zones:2` counts zones instead of members. The default is 1.
+   * A value such as `zones:2` counts zones instead of members. By default, the node waits for a majority, and the
+   * call succeeds with `confirmed: false` if the node reaches none. With `majority`, the call fails instead.
    */
   readonly w?: number | 'majority' | 'all' | `zones:${number}`;
-  /** How long the node waits for the acknowledgements that `w` requires, in ms. */
+  /** How long the node waits for the other members, in ms. The default is 5000. */
   readonly timeoutMs?: number;
   /** Whether the result includes the members' signed acknowledgements. The default is false. */
   readonly signatures?: boolean;

@@ -50,14 +50,28 @@ export interface Acknowledgement {
   readonly signatures: readonly { readonly peer_id: string; readonly signature: string }[];
 }
 
+/** States how safe a stored write is. */
+export interface Confirmation {
+  /**
+   * True if a majority of the members, or as many as `w` demands, have the write on disk. False if the node has stored
+   * the write without reaching a majority (status 202). Such a write continues to replicate, and need not be repeated,
+   * but it is lost if the disks of its `acks` nodes are lost first.
+   */
+  readonly confirmed: boolean;
+  /** The number of nodes that have the write on disk. */
+  readonly acks: number;
+  /** The size of a majority. Present only if the write is not confirmed. */
+  readonly need?: number;
+  /** Explains why the write is not confirmed. */
+  readonly detail?: string;
+}
+
 /** The result of `put` and `delete`. */
-export interface WriteResult {
+export interface WriteResult extends Confirmation {
   readonly key: string;
   readonly version: string;
   /** The hash of the node's whole state after the write. */
   readonly merkle_root: string;
-  /** The number of nodes that have the write on disk. */
-  readonly acks: number;
   /** Present only if the write had the option `signatures`. */
   readonly acknowledgements?: readonly Acknowledgement[];
 }
@@ -68,13 +82,11 @@ export type BatchEntry =
   | { readonly key: string; readonly delete: true };
 
 /** The result of `batch`. */
-export interface BatchWriteResult {
+export interface BatchWriteResult extends Confirmation {
   /** The written keys. `created` is true if a key had no value before. */
   readonly entries: readonly { readonly key: string; readonly version: string; readonly created: boolean }[];
   /** The hash of the node's whole state after the write. */
   readonly merkle_root: string;
-  /** The number of nodes that have the batch on disk. */
-  readonly acks: number;
   /** Present only if the batch had the option `signatures`. */
   readonly acknowledgements?: readonly Acknowledgement[];
 }

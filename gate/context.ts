@@ -5,7 +5,6 @@
  */
 import PQueue from 'p-queue';
 import type { RunContext, Schedule } from 'aethel-chaos/plugin';
-import { generateSmallLimits } from '../node/protocol/small-limits.ts';
 import { HttpNodeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { type LocalProcess, startCpuSampling } from './cpu-sampler.ts';
@@ -79,11 +78,7 @@ function createContext(runContext: RunContext, schedule: Schedule): GateContext 
   const { history, time } = runContext;
   const settings = ScenarioSettings.parse(schedule.settings);
 
-  // The checkers that evaluate the run see only its history, so the settings that affect them are recorded there. With
-  // small limits, the seed decides how long a stopped member (`stoppedMs`) or a silent member (`absenceMs`) still
-  // counts towards quorums.
-  const { stoppedMs, absenceMs } = generateSmallLimits(schedule.seed);
-  if (settings.limits === 'small') history.add(LATTICE_EVENTS.limits.createOp({ stoppedMs, absenceMs }));
+  // The checkers that evaluate the run see only its history, so the settings that affect them are recorded there.
   const timeLimitFactor = settings['time-limit-factor'];
   if (timeLimitFactor !== 1) history.add(LATTICE_EVENTS.timeLimitFactor.createOp(timeLimitFactor));
 

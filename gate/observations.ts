@@ -93,16 +93,6 @@ export type CpuSample = z.infer<typeof CpuSample>;
  * entry. "Lattice" is the name for the cluster of our key-value nodes.
  */
 export const LATTICE_EVENTS = {
-  /**
-   * The run has shortened two timeouts of the nodes. A peer stops counting as a member `stoppedMs` after a clean
-   * shutdown, or after `absenceMs` without a response.
-   */
-  limits: defineEvent(
-    'lattice',
-    'limits',
-    z.strictObject({ stoppedMs: NonNegativeInt, absenceMs: NonNegativeInt }),
-  ),
-
   cpu: defineEvent('lattice', 'cpu', CpuSample),
 
   /** The scenario multiplies the checkers' time limits by this number. */

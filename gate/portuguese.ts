@@ -46,8 +46,8 @@ export const TRANSLATIONS: Translations = {
     'toda prova de Merkle é verificável offline e corresponde ao valor que o nó retornou',
   'a watch (change stream) delivers every change on its node':
     'um watch (fluxo de alterações) entrega toda alteração de seu nó',
-  'a write that requires several copies (w=) is acknowledged only when that many members have stored it':
-    'uma escrita que exige várias cópias (w=) só é confirmada quando esse número de membros a armazenou',
+  'a write is confirmed only when a majority of the members, or as many as w= demands, have stored it':
+    'uma escrita só é confirmada quando a maioria dos membros, ou quantos w= exigir, a armazenou',
   'the measured times stay within their time limits': 'os tempos medidos ficam dentro de seus limites',
   'writes reach every node that either lung connects':
     'as escritas chegam a todo nó que algum pulmão conecta',
@@ -143,8 +143,8 @@ export const TRANSLATIONS: Translations = {
     'adiciona um nó e o remove: o recém-chegado recebe os dados, e nada se perde',
   'flips a bit in the store of a node: it serves nothing false, and the others keep the data':
     'inverte um bit no armazenamento de um nó: ele não serve nada falso, e os outros mantêm os dados',
-  'restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data':
-    'restaura um nó de uma cópia antiga e apaga dois: w=majority vale, e os novos esperam pelos dados',
+  'restores a node from an old copy, and wipes two: confirmed writes survive, and newcomers wait for the data':
+    'restaura um nó de uma cópia antiga e apaga dois: as escritas confirmadas ficam, e os novos esperam pelos dados',
   'restarts node by node while clients write: the others serve, and nothing is lost':
     'reinicia nó por nó durante escritas: os outros atendem, e nada se perde',
   'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost':
@@ -185,6 +185,8 @@ export const TRANSLATIONS: Translations = {
     'injeta falhas aleatórias por --duration, enquanto clientes enviam pagamentos ao livro-razão',
   'nodes sleep and crash at each of their failpoints: nothing is lost':
     'os nós pausam e caem em cada um de seus failpoints: nada se perde',
+  'stops a majority for over a minute: the others accept writes, but confirm none':
+    'para uma maioria por mais de um minuto: os outros aceitam escritas, mas não confirmam nenhuma',
   'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost':
     'com limites pequenos, isola um nó, para outro e apaga outro: w= vale, e nada se perde',
 

@@ -43,8 +43,6 @@ export interface ConnectivitySnapshot {
   isCut(a: string, b: string): boolean;
   /** Returns whether both lungs are cut between this node and every other node. */
   isIsolated(node: string): boolean;
-  /** Returns whether both lungs are cut between this node and at least half of all nodes. */
-  isCutOffFromMajority(node: string): boolean;
   /** Returns whether one node can certainly reach the other over this lung. */
   isReachable(from: string, to: string, lung: Lung): boolean;
   /** Returns whether the two nodes are directly connected by a lung that both are allowed to use. */
@@ -237,9 +235,6 @@ export class Reachability {
       listExpectedReaders: (node) => readersByNode.get(node) ?? [],
       isCut: (a, b) => LUNGS.some((lung) => isLungCut(a, b, lung)),
       isIsolated: (node) => this.#nodes.every((other) => other === node || areBothLungsCut(node, other)),
-      isCutOffFromMajority: (node) =>
-        this.#nodes.filter((other) => other !== node && areBothLungsCut(node, other)).length >=
-        this.#nodes.length / 2,
       isReachable: canReach,
     };
   }

@@ -471,11 +471,13 @@ export interface NodeStatus {
   readonly siblings: number;
   /** The number of records of deletes that have not been garbage-collected yet. */
   readonly tombstones: number;
+  /** The number of this node's writes that are not known to be on a majority of the members. */
+  readonly unconfirmedWrites: number;
   /** The approximate space that the records take, together with its limit. The limit is Infinity if there is none. */
   readonly usage: { readonly memory: QuotaUsage; readonly store: QuotaUsage };
   readonly peers: readonly PeerStatus[];
   /** The members that count towards the quorum of a write, which a client chooses with the parameter `w=`. */
-  readonly members: Omit<MembersReport, 'reachable' | 'suspects'> & {
+  readonly members: Omit<MembersReport, 'reachable' | 'unreachable' | 'suspects'> & {
     /** The ids of the other members that count, including members with which this node has no link. */
     readonly countedIds: readonly NodeId[];
   };

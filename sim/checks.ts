@@ -183,7 +183,9 @@ export class SimulationChecks implements HostObserver {
     restoreCountAtStart: number,
     wait: AcknowledgementWait | null,
   ): void {
-    const requiredAcks = this.#computeRequiredAcks(host, wait);
+    // A write that accepts fewer acknowledgements promises them only if it reports no shortfall.
+    const isUnconfirmed = wait?.acceptsFewer === true && outcome.shortfall !== undefined;
+    const requiredAcks = isUnconfirmed ? 1 : this.#computeRequiredAcks(host, wait);
     if (outcome.acks < requiredAcks) {
       this.fail('safety', 'P1', `a write that needed ${requiredAcks} was acknowledged by ${outcome.acks}`);
       return;
@@ -441,10 +443,8 @@ export class SimulationChecks implements HostObserver {
     const members = this.#membersByHost.get(host.number) ?? new Map<NodeId, { isSaved: boolean }>();
     this.#membersByHost.set(host.number, members);
 
-    // If `absenceMs` is short, a silent member legitimately stops counting, and is announced again when it returns.
-    const canMembersTimeOut = this.#options.core.policy.absenceMs < LONGER_THAN_ANY_RUN_MS;
     const wasAlreadySaved = members.get(member)?.isSaved === true;
-    if (wasAlreadySaved && !canMembersTimeOut)
+    if (wasAlreadySaved)
       this.fail('safety', 'P1', `host ${host.number} had met ${shortenNodeId(member)} and forgot it`);
 
     members.set(member, { isSaved: false });
@@ -639,9 +639,7 @@ export class SimulationChecks implements HostObserver {
     const knownMemberCount = activeView === null ? host.core.getPeerReports().length + 1 : countedMembers;
 
     // If the host may not know all members, then "majority" and "all" could mean any number.
-    const knowsAllMembers =
-      knownMemberCount === hostCount && this.#options.core.policy.graceMs >= LONGER_THAN_ANY_RUN_MS;
-    if (!knowsAllMembers) return 1;
+    if (knownMemberCount !== hostCount) return 1;
 
     return wait.need === 'all' ? hostCount : Math.floor(hostCount / 2) + 1;
   }

@@ -28,7 +28,6 @@ import type { LatticeEvent } from '../node/protocol/events.ts';
 import { createReceipt } from '../node/protocol/gossip/batch.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { MembershipDecision } from '../node/protocol/members/certificate.ts';
-import type { ShutdownState } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
 import { toStoredForm } from '../node/protocol/state/stored-form.ts';
 import { verifyRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
@@ -122,8 +121,8 @@ export interface HostCounters {
 /** The wall-clock time at which every simulation begins. It is 2026-01-01, so that timestamps look realistic. */
 export const EPOCH_MS = 1_767_225_600_000;
 
-/** How long a stopping host waits for the other members to acknowledge its shutdown notice. */
-const SHUTDOWN_NOTICE_TIMEOUT_MS = 1_000;
+/** How long a leaving host waits for the other members to acknowledge its departure notice. */
+const DEPARTURE_NOTICE_TIMEOUT_MS = 1_000;
 
 /** The simulation records every input in a trace, to check that two runs are identical. These are the inputs' codes. */
 const INPUT_TRACE_CODES: Readonly<Record<Input['type'], number>> = {
@@ -307,10 +306,10 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /**
-   * Simulates a graceful shutdown after SIGTERM. The host writes a record that announces its shutdown, and exits when
-   * all reachable members have that record, or after one second.
+   * Simulates `aethel member leave`. The host writes a record that announces its departure, and exits when all
+   * reachable members have that record, or after one second.
    */
-  stop(shutdown: ShutdownState = 'stopped'): void {
+  leave(): void {
     const request = this.#takeRequestNumber();
     this.#pendingWrites.set(request, () => {
       // The kill is deferred, so that the host first finishes its current step.
@@ -319,8 +318,8 @@ export class Host implements ExchangeMachine, HttpMachine {
 
     // The count includes this host, so the minimum of 2 makes the host wait for at least one other member.
     const requiredAcks = Math.max(2, this.#core.getMembersReport().reachable);
-    const acks: AckRequirement = { need: requiredAcks, timeoutMs: SHUTDOWN_NOTICE_TIMEOUT_MS };
-    const writes = [{ request, entries: [], precondition: null, acks, shutdown }];
+    const acks: AckRequirement = { need: requiredAcks, timeoutMs: DEPARTURE_NOTICE_TIMEOUT_MS };
+    const writes = [{ request, entries: [], precondition: null, acks, departure: 'left' } as const];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 

@@ -11,7 +11,7 @@ import { World, WORLD_DEFAULTS } from './world.ts';
 const BUDGET_MS = 5_000;
 const options: CoreOptions = {
   ...CORE_DEFAULTS,
-  policy: { ...CORE_DEFAULTS.policy, admission: 'key', absenceMs: 20_000 },
+  policy: { ...CORE_DEFAULTS.policy, admission: 'key' },
 };
 
 describe('nodes on an empty state', () => {
@@ -47,7 +47,7 @@ describe('nodes on an empty state', () => {
 });
 
 describe('a member that was away', () => {
-  it('stops counting, stays on the list, also over restarts, and counts again when it returns', () => {
+  it('keeps counting, also over restarts', () => {
     const { world, hosts } = worldOf(5);
     for (const host of hosts) host.start();
     world.runUntil(() => areOne(hosts, 5), BUDGET_MS);
@@ -61,47 +61,13 @@ describe('a member that was away', () => {
     // A simulated link is up from the start and counts as heard.
     world.runTo(world.now + 25_000);
     for (const { core } of [one, two])
-      expect(core.getMembersReport()).toMatchObject({ admitted: 5, counted: 2, majority: 2 });
+      expect(core.getMembersReport()).toMatchObject({ admitted: 5, counted: 5, majority: 3 });
     for (const host of away) host.start();
     expect(world.runUntil(() => areOne(hosts, 5), world.now + BUDGET_MS)).toBe(true);
   });
 });
 
 describe('members that are connected only through other members', () => {
-  it('keep counting each other beyond the absence time, also after a restart', () => {
-    const { world, hosts, closedHost } = startWithThreeClosedSites();
-
-    world.runTo(world.now + 3 * options.policy.absenceMs);
-    closedHost.kill();
-    closedHost.start();
-    world.runTo(world.now + 3 * options.policy.absenceMs);
-
-    expect(hosts.map(({ core }) => core.getMembersReport().counted)).toEqual([5, 5, 5, 5, 5]);
-  });
-
-  it('stop counting a member that has died', () => {
-    const { world, hosts, closedHost } = startWithThreeClosedSites();
-    world.runTo(world.now + 3 * options.policy.absenceMs);
-
-    closedHost.kill();
-    world.runTo(world.now + 2 * options.policy.absenceMs);
-
-    expect(hosts.slice(0, 4).map(({ core }) => core.getMembersReport().counted)).toEqual([4, 4, 4, 4]);
-  });
-
-  it('count a stopped member again as soon as it has withdrawn its shutdown notice', () => {
-    const { world, hosts, closedHost } = startWithThreeClosedSites(patient);
-    const countMembers = (): number[] => hosts.slice(0, 4).map(({ core }) => core.getMembersReport().counted);
-
-    closedHost.stop();
-    world.runTo(world.now + 2 * patient.policy.stoppedMs);
-    expect(countMembers()).toEqual([4, 4, 4, 4]);
-
-    closedHost.start();
-    world.runTo(world.now + 3 * BUDGET_MS);
-    expect(countMembers()).toEqual([5, 5, 5, 5]);
-  });
-
   it('collect their tombstones', () => {
     const { world, hosts, closedHost } = startWithThreeClosedSites();
     const countTombstones = (): number[] => hosts.map(({ core }) => core.state.tombstoneCount);
@@ -116,8 +82,8 @@ describe('members that are connected only through other members', () => {
   });
 
   /** Starts five members, of which the last three cannot reach each other. `closedHost` is the last member. */
-  function startWithThreeClosedSites(coreOptions = options) {
-    const { world, hosts } = worldOf(5, coreOptions);
+  function startWithThreeClosedSites() {
+    const { world, hosts } = worldOf(5);
     const closedHost = hosts.at(-1);
     if (closedHost === undefined) throw new Error('five hosts');
 
@@ -128,11 +94,10 @@ describe('members that are connected only through other members', () => {
   }
 });
 
-const patient: CoreOptions = { ...options, policy: { ...options.policy, absenceMs: 7 * 86_400_000 } };
 const MINUTE_MS = 60_000;
 
 function five(): { readonly world: World; readonly hosts: readonly Host[] } {
-  const { world, hosts } = worldOf(5, patient);
+  const { world, hosts } = worldOf(5);
   for (const host of hosts) host.start();
   expect(world.runUntil(() => areOne(hosts, 5), BUDGET_MS)).toBe(true);
   return { world, hosts };
@@ -144,10 +109,10 @@ function majorities(hosts: readonly Host[]): readonly number[] {
 
 describe('a member that the operator revokes', () => {
   const operator = testIdentity(50);
-  const options = { ...patient, policy: { ...patient.policy, operator: operator.id } };
+  const withOperator = { ...options, policy: { ...options.policy, operator: operator.id } };
 
   function four(): { readonly world: World; readonly hosts: readonly [Host, Host, Host, Host] } {
-    const { world, hosts } = worldOf(4, options);
+    const { world, hosts } = worldOf(4, withOperator);
     for (const host of hosts) host.start();
     says(hosts[0], 'admit', hosts);
     expect(world.runUntil(() => areOne(hosts, 4), BUDGET_MS)).toBe(true);
@@ -211,29 +176,11 @@ describe('members that were killed', () => {
   });
 });
 
-describe('members that stop on purpose', () => {
-  it('make a smaller majority within a minute, and count again when they are back', () => {
-    const { world, hosts } = five();
-    const staying = hosts.slice(0, 2);
-    const leaving = hosts.slice(2);
-    for (const host of leaving) host.stop();
-    world.runTo(world.now + 10_000);
-    expect(leaving.some(({ isUp }) => isUp)).toBe(false);
-    expect(majorities(staying)).toEqual([3, 3]);
-    world.runTo(world.now + MINUTE_MS - 10_000);
-    expect(majorities(staying)).toEqual([2, 2]);
-    for (const host of leaving) host.start();
-    expect(world.runUntil(() => areOne(hosts, 5), world.now + BUDGET_MS)).toBe(true);
-    // Back for good: from now on their silence means nothing again.
-    for (const host of leaving) host.kill();
-    world.runTo(world.now + 10 * MINUTE_MS);
-    expect(majorities(staying)).toEqual([3, 3]);
-  });
-
-  it('for good are off the list at once, their certificates go, and they may come back', () => {
+describe('members that leave', () => {
+  it('are off the list at once, their certificates go, and they may come back', () => {
     const { world, hosts } = five();
     const [leaving, ...staying] = hosts;
-    leaving?.stop('left');
+    leaving?.leave();
     const isGone = (): boolean => staying.every(({ core }) => core.getMembersReport().admitted === 4);
     expect(world.runUntil(isGone, world.now + BUDGET_MS)).toBe(true);
     expect(staying.map(({ core }) => core.getMembersReport().counted)).toEqual([4, 4, 4, 4]);
@@ -247,29 +194,6 @@ describe('members that stop on purpose', () => {
     expect(world.runUntil(() => certified().length === 0, world.now + BUDGET_MS)).toBe(true);
     leaving?.start();
     expect(world.runUntil(() => areOne(hosts, 5), world.now + BUDGET_MS)).toBe(true);
-  });
-
-  it('help no minority: neither the silence beyond a cut makes it a majority, nor who stops on its side', () => {
-    const { world, hosts } = five();
-    const [alone, stops] = hosts;
-    world.decideDelivery = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
-    world.runTo(world.now + 10 * MINUTE_MS);
-    expect(majorities(hosts)).toEqual([3, 3, 3, 3, 3]);
-    stops?.stop();
-    world.runTo(world.now + 10 * MINUTE_MS);
-    expect(alone?.core.getMembersReport()).toMatchObject({ counted: 4, majority: 3 });
-  });
-
-  it('all of them, and are cut in two when they start again: only the larger side has a majority', () => {
-    const { world, hosts } = five();
-    for (const host of hosts) host.stop();
-    world.runTo(world.now + BUDGET_MS);
-    expect(hosts.some(({ isUp }) => isUp)).toBe(false);
-    world.decideDelivery = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
-    for (const host of hosts) host.start();
-    world.runTo(world.now + 10 * MINUTE_MS);
-    for (const { core } of hosts.slice(0, 2)) expect(core.getMembersReport().majority).toBeGreaterThan(2);
-    for (const { core } of hosts.slice(2)) expect(core.getMembersReport().majority).toBeLessThanOrEqual(3);
   });
 });
 

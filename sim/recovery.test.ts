@@ -213,15 +213,15 @@ it('a forgotten member that only this node had admitted is not awaited', () => {
   expect(a.core.getRecoveryReport()).toBeNull();
 });
 
-it('a member that stopped on purpose after the loss is still awaited', () => {
+it('a member that is down after the loss is still awaited', () => {
   const cluster = new Cluster(3, { hasOperator: false });
   const a = cluster.getHost(0);
   const b = cluster.getHost(1);
-  b.stop();
+  b.kill();
   cluster.world.runTo(cluster.world.now + 2_000);
   a.restartWithoutStore();
   cluster.world.runTo(cluster.world.now + 60_000);
-  expect(a.core.getMembersReport().counted).toBe(2);
+  expect(a.core.getMembersReport().counted).toBe(3);
   expect(a.core.countsForQuorum).toBe(false);
 });
 

@@ -223,7 +223,7 @@ export function runChurnBenchmark(
 
     const leavingHost = pickHost(world.rng, listRunningHosts());
     const remainingHosts = listRunningHosts().filter((host) => host !== leavingHost);
-    if (minute % 2 === 0) leavingHost.stop('left');
+    if (minute % 2 === 0) leavingHost.leave();
     else leavingHost.kill();
     startSpareHost();
 

@@ -50,6 +50,7 @@ const linkQualitySchema = z.strictObject({
 const acknowledgementWaitSchema = z.strictObject({
   need: z.union([z.int().min(1).max(MAX_HOSTS), z.enum(['majority', 'all'])]),
   timeoutMs: millisecondsSchema,
+  acceptsFewer: z.boolean().optional(),
 });
 
 /** `at` is the time of the step, in ms since the start of the simulation. */

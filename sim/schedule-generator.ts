@@ -420,9 +420,13 @@ function addGeneratedValues(steps: readonly Step[], rng: Rng): readonly Step[] {
   });
 }
 
-/** Decides how many hosts must acknowledge a write. For most writes, the result is null: one disk is enough. */
+/**
+ * Decides how many hosts must acknowledge a write. Half of the writes use the default. Null means that one disk is
+ * enough.
+ */
 function generateWaitForAcks(rng: Rng): AcknowledgementWait | null {
-  if (!flipCoin(rng, 0.15)) return null;
+  if (flipCoin(rng, 0.5)) return { need: 'majority', timeoutMs: 5_000, acceptsFewer: true };
+  if (!flipCoin(rng, 0.3)) return null;
 
   const requiredAcks = pick(rng, [2, 'majority', 'majority', 'all'] as const);
   return { need: requiredAcks, timeoutMs: 200 + pickIntegerBelow(rng, 3_000) };

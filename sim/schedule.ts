@@ -78,6 +78,10 @@ export interface ProtocolOverrides {
 export interface AcknowledgementWait {
   readonly need: number | 'majority' | 'all';
   readonly timeoutMs: number;
+  /**
+   * Whether the write succeeds with a shortfall if too few members acknowledge it, as a client's write does by default.
+   */
+  readonly acceptsFewer?: boolean;
 }
 
 /**

@@ -45,7 +45,7 @@ describe('a lattice with bounded views', () => {
     const newcomer = startSpareHost();
     world.runTo(world.now + CLUSTER_SETTLE_MS);
     expect(Math.max(...hosts.map(({ p2p }) => p2p.linkCount))).toBeLessThanOrEqual(MAX_RING_NEIGHBOURS);
-    newcomer.stop('left');
+    newcomer.leave();
     world.runTo(world.now + 2_000);
     const others = hosts.slice(0, 16);
     expect(
@@ -54,7 +54,7 @@ describe('a lattice with bounded views', () => {
   });
 
   it('writes no rumour while nothing happens, and keeps counting members that it never hears', () => {
-    const { world, hosts } = calm(NODES, { absenceMs: 20_000 });
+    const { world, hosts } = calm();
     world.runTo(world.now + 45_000);
     expect(hosts.map(({ core }) => [core.state.countRecords(), core.getMembersReport().counted])).toEqual(
       Array(NODES).fill([0, NODES]),
@@ -157,39 +157,17 @@ describe('a lattice with bounded views', () => {
     expect(first.core.state.vector.authorCount).toBeLessThanOrEqual(MAX_RING_NEIGHBOURS + 1);
   });
 
-  it('counts a member again that rested for long, even where nobody hears it directly', () => {
-    const { world, hosts, first } = calm(NODES, { admission: 'key' });
-    first.stop();
-    world.runTo(world.now + 35_000);
-    expect(hosts.slice(1).map(({ core }) => core.getMembersReport().counted)).toEqual(
-      Array(NODES - 1).fill(NODES - 1),
-    );
-    first.start();
-    expect(measureTimeUntil(world, () => areConvergedAndConnected(hosts), 10_000)).not.toBeNull();
-  });
-
-  it('counts the other side again after a cut that was longer than the absence time', () => {
-    const { world, hosts, first } = calm(NODES, { absenceMs: 30_000 });
+  it('keeps counting the other side of a long cut', () => {
+    const { world, hosts } = calm(NODES, { graceMs: 30_000 });
     const heal = partitionNetwork(world, (host) => Number(host < 14));
-    expect(
-      measureTimeUntil(
-        world,
-        () => hosts.every(({ core }) => core.getMembersReport().counted < 17),
-        90_000,
-        1_000,
-      ),
-    ).not.toBeNull();
-    expect(first.core.getMembersReport().counted).toBe(14);
+    world.runTo(world.now + 90_000);
+    expect(hosts.map(({ core }) => core.getMembersReport().counted)).toEqual(Array(NODES).fill(NODES));
     heal();
     expect(measureTimeUntil(world, () => areConvergedAndConnected(hosts), 10_000)).not.toBeNull();
   });
 
   it('tells a newcomer of a member that died long ago, although its last write was overwritten', () => {
-    const { world, hosts, first, last, startSpareHost } = calm(
-      20,
-      { admission: 'key', absenceMs: 20_000 },
-      1,
-    );
+    const { world, hosts, first, last, startSpareHost } = calm(20, { admission: 'key' }, 1);
     for (const host of [first, last]) {
       host.write([{ key: 'key', value: `${host.number}` }], () => undefined);
       world.runTo(world.now + 500);
@@ -198,7 +176,7 @@ describe('a lattice with bounded views', () => {
     world.runTo(world.now + 35_000);
     const newcomer = startSpareHost();
     world.runTo(world.now + 35_000);
-    expect(hosts.slice(1).map(({ core }) => core.getMembersReport().counted)).toEqual(Array(20).fill(20));
+    expect(hosts.slice(1).map(({ core }) => core.getMembersReport().counted)).toEqual(Array(20).fill(21));
     expect(newcomer.core.getMembersReport().absent.map(({ id }) => id)).toEqual([first.id]);
   });
 

@@ -20,8 +20,8 @@ const STATE_PATH = '/api/lattice/state';
 /**
  * Starts the five nodes.
  *
- * @returns Two handles to the same cluster, each with its own connections. The first handle sends default writes,
- *   and the second sends writes with `w=majority`.
+ * @returns Two handles to the same cluster, each with its own connections. The first handle sends writes with `w=1`,
+ *   and the second with `w=majority`. That costs the same as the default, but fails instead of ending unconfirmed.
  */
 export async function startAethel(
   build: NodeBuild,
@@ -61,7 +61,7 @@ export async function startAethel(
     };
   };
 
-  return [createHandle(''), createHandle('?w=majority')];
+  return [createHandle('?w=1'), createHandle('?w=majority')];
 }
 
 /** Fetches the hash of all data that a node holds. Nodes with equal data have equal hashes. */

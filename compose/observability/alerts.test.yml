@@ -118,8 +118,26 @@ tests:
           - exp_labels: { severity: warning, instance: a, job: aethel, state: silent }
             exp_annotations:
               summary: 'a receives no messages from 2 members'
-              description: 'These members count for w=majority until they have been offline for
-                AETHEL_MEMBER_ABSENCE_MS.'
+              description: 'These members count towards majorities until they leave, or are forgotten or revoked.'
+
+  - name: AethelUnconfirmedWrites
+    interval: 1m
+    input_series:
+      - series: 'aethel_unconfirmed_writes{instance="a",job="aethel"}'
+        values: '7x15'
+      - series: 'aethel_members{instance="a",job="aethel",state="counted"}'
+        values: '5x15'
+      - series: 'aethel_members{instance="a",job="aethel",state="silent"}'
+        values: '2x5 3x10'
+    alert_rule_test:
+      - { eval_time: 5m, alertname: AethelUnconfirmedWrites }
+      - eval_time: 8m
+        alertname: AethelUnconfirmedWrites
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, job: aethel }
+            exp_annotations:
+              summary: 'a reaches no majority, and has 7 writes on too few disks'
+              description: "These writes are lost if the node's disk is lost. Reconnect the node."
 
   - name: AethelDisputedValues
     interval: 1m

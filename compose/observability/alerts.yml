@@ -64,7 +64,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} receives no messages from {{ $value }} members'
-          description: These members count for w=majority until they have been offline for AETHEL_MEMBER_ABSENCE_MS.
+          description: These members count towards majorities until they leave, or are forgotten or revoked.
+
+      - alert: AethelUnconfirmedWrites
+        expr: >-
+          aethel_unconfirmed_writes > 0 and on (instance)
+          2 * aethel_members{state="silent"} >= on (instance) aethel_members{state="counted"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} reaches no majority, and has {{ $value }} writes on too few disks'
+          description: These writes are lost if the node's disk is lost. Reconnect the node.
 
       - alert: AethelDisputedValues
         expr: increase(aethel_disputed_values_total[10m]) > 0

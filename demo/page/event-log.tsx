@@ -63,8 +63,9 @@ export function ScreenReaderAnnouncer() {
 /** Returns the severity that determines an entry's colour. All entries that are not `plain` count as important. */
 function getSeverity(entry: LogEntry): 'plain' | 'good' | 'warn' | 'bad' {
   switch (entry.type) {
-    case 'started':
     case 'written':
+      return entry.unconfirmedCopies === undefined ? 'plain' : 'warn';
+    case 'started':
     case 'reconciled':
       return 'plain';
     case 'mode':

@@ -499,6 +499,8 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
     case 'settled':
       return `The conflict on ${entry.key} is resolved`;
     case 'written':
+      if (entry.unconfirmedCopies !== undefined)
+        return `${entry.key} is stored on ${entry.node}, but without a majority (copies: ${entry.unconfirmedCopies})`;
       return entry.outcome === 'ok'
         ? `${entry.key} was written on ${entry.node}`
         : `${entry.node} did not acknowledge ${entry.key}`;

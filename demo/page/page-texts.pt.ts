@@ -505,6 +505,8 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
     case 'settled':
       return `O conflito em ${entry.key} foi resolvido`;
     case 'written':
+      if (entry.unconfirmedCopies !== undefined)
+        return `${entry.key} está guardada em ${entry.node}, mas sem maioria (cópias: ${entry.unconfirmedCopies})`;
       return entry.outcome === 'ok'
         ? `${entry.key} foi escrita em ${entry.node}`
         : `${entry.node} não confirmou ${entry.key}`;

@@ -139,6 +139,8 @@ export type LogEntry =
       readonly node: string;
       readonly key: string;
       readonly outcome: 'ok' | 'fail' | 'info';
+      /** This is present if the node has stored the write without a majority. It counts the copies. */
+      readonly unconfirmedCopies?: number | undefined;
     }
   /** A step of the tour has ended. */
   | {

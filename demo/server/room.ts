@@ -382,8 +382,8 @@ export class Room implements RoomHandlers {
         `${nodeName} não está em execução. Reinicie-o ou escolha outro nó.`,
       );
 
-    const { outcome } = await this.#writeClients.getClient(node).put(key, value);
-    this.#log({ type: 'written', node: nodeName, key, outcome });
+    const { outcome, unconfirmedCopies } = await this.#writeClients.getClient(node).put(key, value);
+    this.#log({ type: 'written', node: nodeName, key, outcome, unconfirmedCopies });
   }
 
   /** Writes one key on two nodes at the same moment, and repeats this with new keys until the writes conflict. */

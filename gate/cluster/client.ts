@@ -125,6 +125,8 @@ export interface WriteResult {
    * outcome is unknown, because the node did not respond or responded with a 5xx status.
    */
   readonly outcome: 'ok' | 'fail' | 'info';
+  /** This is present if the node has stored the write without a majority (status 202). It counts the copies. */
+  readonly unconfirmedCopies?: number;
   /** Describes the error. It is empty if the write succeeded. */
   readonly reason: string;
   /** The `type` of the node's problem+json response, if there was such a response. */
@@ -354,6 +356,8 @@ function getBodyField(response: RawResponse, field: string): unknown {
 }
 
 function toWriteResult(response: RawResponse): WriteResult {
+  if (getBodyField(response, 'confirmed') === false)
+    return { outcome: 'ok', reason: '', unconfirmedCopies: Number(getBodyField(response, 'acks')) };
   if (getBodyField(response, 'success') === true) return { outcome: 'ok', reason: '' };
 
   const { status, data } = response;

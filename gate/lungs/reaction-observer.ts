@@ -29,9 +29,6 @@ interface ReactionHooks {
  */
 const FAULTS_WITH_DEPARTURES = ['wipe', 'liar', 'scale'];
 
-/** How long to wait for a write to a node that is cut off, which may never acknowledge the write. */
-const ISOLATED_WRITE_WAIT_MS = 1_000;
-
 export class ReactionObserver {
   readonly #context: GateContext;
   /** The probes of all faults since the last recovery. */
@@ -126,15 +123,7 @@ async function writeKeyBeforeFault(context: GateContext, member: Member, { spec 
   const isKillOfIsolatedNode = spec.kind === 'kill' && isIsolated;
   if (!isWipe && !isKillOfIsolatedNode) return;
 
-  // `writeFact` writes a key that is never overwritten. The key must survive a wipe only if other members have stored
-  // it too, so the write waits for a majority in that case.
-  const pendingWrite = context.facts.writeFact(member, isWipe ? { w: 'majority' } : {});
-
-  // On a node that is cut off, the write may never end: a correct node refuses a write to a majority, and the client
-  // keeps retrying.
-  const isCutOff = isIsolated || connectivity.isCutOffFromMajority(member.node.name);
-  if (isCutOff) await Promise.race([pendingWrite, context.time.wait(ISOLATED_WRITE_WAIT_MS)]);
-  else await pendingWrite;
+  await context.facts.writeFact(member);
 }
 
 /** Calls one hook of all probes concurrently. */

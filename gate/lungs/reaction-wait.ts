@@ -60,7 +60,7 @@ async function writeAndWaitForDelivery(context: GateContext, member: Member): Pr
   if (readers.length === 0 && !mustAcceptWriteAlone) return;
 
   // A fact is a write to a key that is written only once. The result is null if the write was not acknowledged.
-  const write = await context.facts.writeFact(member, {}, label);
+  const write = await context.facts.writeFact(member, label);
   if (write === null) return;
 
   const isDelivered = (): boolean => {

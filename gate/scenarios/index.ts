@@ -58,6 +58,7 @@ export const GATE: readonly GateEntry[] = [
   { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
   { scenario: readShippedScenario('crowd'), backend: 'simulated' },
   { scenario: readShippedScenario('rolling-restart'), backend: 'simulated' },
+  { scenario: readShippedScenario('majority-stopped'), backend: 'simulated' },
   ...Object.entries(SCENARIO_NAMES_BY_CLUSTER).flatMap(([cluster, scenarioNames]) =>
     scenarioNames.map((name) => ({
       scenario: readShippedScenario(name),

@@ -44,6 +44,9 @@ const CallFailure = RetryInfo.extend({
 const AckRequirement = z.union([z.enum(['majority', 'all']), z.int().min(1).max(1_000)]);
 export type AckRequirement = z.infer<typeof AckRequirement>;
 
+/** Whether the response has confirmed the write. The old nodes of an upgrade do not report that. */
+const Confirmed = z.boolean().optional();
+
 const TimeToLiveMs = z.int().positive();
 
 export const STORE_CALLS = {
@@ -63,6 +66,7 @@ export const STORE_CALLS = {
     output: {
       /** The number of nodes that have stored the write, according to the response. */
       acks: z.number(),
+      confirmed: Confirmed,
     },
   }),
 
@@ -75,7 +79,7 @@ export const STORE_CALLS = {
       ttlMs: TimeToLiveMs.optional(),
       w: AckRequirement.optional(),
     },
-    output: { acks: z.number().optional() },
+    output: { acks: z.number().optional(), confirmed: Confirmed },
   }),
 
   read: defineStoreCall('read', { input: { key: StoreKey }, output: { found: ReadResult } }),

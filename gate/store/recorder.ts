@@ -37,6 +37,8 @@ export interface BatchOptions extends Pick<WriteOptions, 'ttlMs' | 'w'> {
 export interface AcknowledgedPut {
   readonly label: string;
   readonly version: string;
+  /** Whether the response has promised a majority, or the copies that `w` demands. */
+  readonly isConfirmed: boolean;
   readonly invokedAt: number;
   readonly endedAt: number;
 }
@@ -104,16 +106,18 @@ export class CallRecorder {
     const input = { key, value: label, ...toHistoryFields(options) };
 
     // The callback's result is recorded in the history, which does not need the version. The version therefore leaves
-    // the callback through this variable.
+    // the callback through a variable.
     let version = '';
+    let isConfirmed = false;
     const result = await this.recordCall(member, STORE_CALLS.write, input, async ({ store }) => {
       const response = await store.put(key, createValueFromLabel(label), toClientOptions(options));
       version = response.version;
-      return { acks: response.acks };
+      isConfirmed = response.confirmed;
+      return { acks: response.acks, confirmed: response.confirmed };
     });
 
     if (result === 'fail' || result === 'info') return result;
-    return { label, version, invokedAt, endedAt: this.#history.now() };
+    return { label, version, isConfirmed, invokedAt, endedAt: this.#history.now() };
   }
 
   /** Deletes a key. The call counts as failed, with status 404, if the key has no value. */
@@ -121,7 +125,7 @@ export class CallRecorder {
     const input = { key, value: null, ...toHistoryFields(options) };
     return this.recordCall(member, STORE_CALLS.write, input, async ({ store, failedAttempts }) => {
       const response = await store.delete(key, toClientOptions(options));
-      if (response !== null) return { acks: response.acks };
+      if (response !== null) return { acks: response.acks, confirmed: response.confirmed };
 
       // If an earlier attempt has failed, that attempt may have deleted the value, so the outcome is unknown.
       const ErrorClass = failedAttempts.length > 0 ? UnknownOutcomeError : LatticeError;
@@ -138,13 +142,13 @@ export class CallRecorder {
     const ttlField = writeOptions.ttlMs === undefined ? {} : { ttl_ms: writeOptions.ttlMs };
 
     return this.recordCall(member, STORE_CALLS.batch, { entries, ...writeOptions }, async ({ store }) => {
-      const { acks } = await store.batch(
+      const { acks, confirmed } = await store.batch(
         entries.map(([key, label]) =>
           label === null ? { key, delete: true } : { key, value: createValueFromLabel(label), ...ttlField },
         ),
         toClientOptions(writeOptions),
       );
-      return { acks };
+      return { acks, confirmed };
     });
   }
 

@@ -10,7 +10,6 @@ import { FACT_PREFIX } from '../keys.ts';
 import { pickOne } from '../util/random.ts';
 import { LoopGroup } from '../loops.ts';
 import type { Member } from '../member.ts';
-import type { WriteOptions } from './recorder.ts';
 import type { ClientDependencies } from '../loops.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 
@@ -27,7 +26,7 @@ export interface Fact {
 
 interface TrackedFact extends Fact {
   readonly seenAt: Map<string, number>;
-  /** Whether the write was acknowledged without waiting for other nodes, so that only the writer certainly had it. */
+  /** Whether the write was accepted without a majority, so that only the writer certainly had it. */
   readonly isOnlyOnWriter: boolean;
 }
 
@@ -114,20 +113,15 @@ export class UniqueFacts {
   /**
    * Writes one new fact now.
    *
-   * @param options `w` is the number of nodes that must have stored the write before it is acknowledged.
    * @param label The label that determines the value (see ../keys.ts). The default is a new label for a small value.
    * @returns The fact, or null if the write was not acknowledged.
    */
-  async writeFact(
-    member: Member,
-    options: Pick<WriteOptions, 'w'> = {},
-    label?: string,
-  ): Promise<Fact | null> {
+  async writeFact(member: Member, label?: string): Promise<Fact | null> {
     const writerName = member.node.name;
     this.#writeCount += 1;
     const key = `${formatWriterPrefix(writerName)}${String(this.#writeCount).padStart(8, '0')}`;
 
-    const result = await this.#dependencies.recorder.put(member, key, options, label);
+    const result = await this.#dependencies.recorder.put(member, key, {}, label);
     // `info` means that the outcome of the write is unknown.
     if (result === 'fail' || result === 'info') return null;
 
@@ -137,7 +131,7 @@ export class UniqueFacts {
       invokedAt: result.invokedAt,
       ackedAt: result.endedAt,
       seenAt: new Map(),
-      isOnlyOnWriter: options.w === undefined,
+      isOnlyOnWriter: !result.isConfirmed,
     };
     this.#factsByWriter.get(writerName)?.push(fact);
     return fact;

@@ -24,11 +24,21 @@ export interface KeyWrite extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
     readonly expects?: string | null | undefined;
     /** How many nodes have stored the write, according to the response. */
     readonly acks?: number | undefined;
+    /** Whether the response has confirmed the write, as opposed to only accepting it with status 202. */
+    readonly confirmed?: boolean | undefined;
     /** The HTTP status of a failed call. */
     readonly status?: number | undefined;
     /** This is set if an attempt has failed. That attempt may have written the value too. */
     readonly retried?: true | undefined;
   };
+}
+
+/**
+ * Returns how many nodes must have the write if it has succeeded, or null if only its own node must. A write without
+ * `w` needs a majority, unless the response states that the write is not confirmed.
+ */
+export function getPromisedCopies({ call }: KeyWrite): AckRequirement | null {
+  return call.w ?? (call.confirmed === true ? 'majority' : null);
 }
 
 /** Returns one write for a put or a delete, one write for each key of a batch, and no write for any other call. */

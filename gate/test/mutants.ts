@@ -92,15 +92,30 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'no-lost-writes',
   },
   {
-    name: 'stops counting a silent member as soon as a stopped one',
+    name: 'confirms a write that only its own disk has',
+    promise: 'P1',
+    edits: [{ point: 'default-quorum', code: () => 'const DEFAULT_QUORUM = { need: 1 };' }],
+    scenario: 'lost-disk',
+    caughtBy: 'write-acks',
+  },
+  {
+    name: 'confirms a write although it reaches no majority',
+    promise: 'P1',
+    edits: [{ point: 'report-shortfall', code: () => '' }],
+    scenario: 'halves',
+    caughtBy: 'write-acks',
+  },
+  {
+    name: 'stops counting a member after half a minute',
     promise: 'P1',
     edits: [
       {
-        point: 'is-absent',
-        code: () => 'const isAbsent = this.#getSilentMs(entry) > this.#options.stoppedMs;',
+        point: 'count-members',
+        code: () =>
+          'return [...this.#entries.values()].filter((one) => this.#getSilentMs(one) < 30_000).length;',
       },
     ],
-    scenario: 'small-limits',
+    scenario: 'majority-stopped',
     caughtBy: 'write-acks',
   },
   {
@@ -415,7 +430,8 @@ export const MUTANTS: readonly Mutant[] = [
         code: () => `
           const { mode, lastSwitch } = this.getModeReport();
           const isAlone = mode === 'NONE' && lastSwitch !== null;
-          if (requiredAcks <= 1) return isAlone ? { ok: false, reason: 'members', reachable: 1, need: 2 } : null;`,
+          if (write.acks === null || write.acks.acceptsFewer)
+            return isAlone ? { ok: false, reason: 'members', reachable: 1, need: 2 } : null;`,
       },
     ],
     scenario: 'halves',

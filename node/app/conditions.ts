@@ -9,7 +9,7 @@
  * Terms:
  * - The core is the protocol's state machine.
  * - A lung is one of the node's two transports, libp2p (P2P) or HTTP.
- * - A quorum is the number of members that must store a write before it is confirmed. Clients choose it with `w=`.
+ * - A quorum is the number of members that must store a write before it is confirmed. It is a majority by default.
  * - A node that has lost records is "healing" until it has fetched them again.
  * - Such a node is also "recovering" until it counts towards quorums again.
  */
@@ -472,7 +472,7 @@ function createOperationChecks(dependencies: HealthCheckDependencies): readonly 
       remedy: () => {
         const ids = core.getMembersReport().suspects.map(({ id }) => id);
         return (
-          'Those members count towards the majority, so writes with w=majority fail. If they do not exist, revoke ' +
+          'Those members count towards the majority, so writes are not confirmed. If they do not exist, revoke ' +
           'the member that admitted them by running this command on each node: aethel member revoke ' +
           `${ids.join(' ')}`
         );
@@ -510,17 +510,35 @@ function createDelayedWorkChecks({
 }: HealthCheckDependencies): readonly HealthCheck[] {
   return [
     {
+      name: 'no_majority',
+      minDurationMs: STARTUP_GRACE_MS,
+      findProblem: () => {
+        const { counted: memberCount, reachable: reachableCount, majority } = core.getMembersReport();
+        if (reachableCount >= majority) return null;
+        return (
+          `only ${reachableCount} of ${memberCount} members are reachable, which is no majority, so writes are ` +
+          'stored but not confirmed (status 202)'
+        );
+      },
+      remedy: () => {
+        const command = `aethel member forget ${core.getMembersReport().unreachable.join(' ')}`;
+        const instruction =
+          settings.config.operator === null
+            ? `run this at each remaining node: ${command}`
+            : `run: ${command} --operator DIR`;
+        return (
+          'Start the offline members, or check the network. ' +
+          `If they are all gone for good, and not just cut off, ${instruction}`
+        );
+      },
+    },
+    {
       name: 'absent_members',
       minDurationMs: NETWORK_GRACE_MS,
       findProblem: () => {
         const { counted: memberCount, reachable: reachableCount, majority } = core.getMembersReport();
-        if (reachableCount >= memberCount) return null;
-
-        const refusedQuorums = reachableCount < majority ? 'w=majority and w=all' : 'w=all';
-        return (
-          `only ${reachableCount} of ${memberCount} members are reachable, so writes with ${refusedQuorums} are ` +
-          'refused'
-        );
+        if (reachableCount >= memberCount || reachableCount < majority) return null;
+        return `only ${reachableCount} of ${memberCount} members are reachable, so writes with w=all are refused`;
       },
       remedy: `Run \`aethel members\` to see which members are offline. ${OFFLINE_MEMBERS_REMEDY}`,
     },

@@ -73,7 +73,7 @@ export function createCoreOptions(settings: CoreSettings): CoreOptions {
       beatMs: settings.heartbeatIntervalMs,
       idleHeartbeatMs: timings.idleHeartbeatMs,
       keepAlivePollMs: settings.httpPollIntervalMs,
-      absenceMs: settings.memberAbsenceMs,
+      graceMs: settings.memberAbsenceMs,
       // Only nodes that have the cluster's key can become members.
       admission: 'key',
       maxMembers: settings.maxMembers,

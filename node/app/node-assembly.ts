@@ -47,12 +47,13 @@ import { CHANGE_LOG_DEFAULTS, ChangeLog, type ChangeLogOptions } from '../runtim
 import { Driver, DRIVER_DEFAULTS, type DriverOptions } from '../runtime/driver.ts';
 import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from '../runtime/fair-scheduler.ts';
 import { Intake } from '../runtime/intake.ts';
+import { ConfirmedWrites } from '../runtime/confirmed-writes.ts';
 import { ClusterDeparture } from '../runtime/cluster-departure.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
 import { MESSAGE_VERIFIER_DEFAULTS } from '../runtime/message-verifier.ts';
 import { VERIFYING_THREADS_DEFAULTS, VerifyingThreads } from '../signing/verifying-threads.ts';
 import { MemberFile } from '../storage/member-file.ts';
-import { endRecovery, markJoined, removeLoss } from '../storage/state-directory.ts';
+import { createHintFileAccessor, endRecovery, markJoined, removeLoss } from '../storage/state-directory.ts';
 
 /**
  * How long a stopping node may take to finish the work that it has accepted. A node promises that its whole shutdown
@@ -300,7 +301,12 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
       isJoining: state.isJoining,
       recovery: state.recovery,
       savedCertificates: state.savedCertificates,
-      countReachableMembers: () => core.getMembersReport().reachable,
+      confirmedWrites: new ConfirmedWrites({
+        clock,
+        core,
+        logger,
+        file: createHintFileAccessor(config.stateDir, 'confirmed'),
+      }),
       monitors: [stateWatch, conditionWatch, peerDiscovery.knownAddresses, ...secretWatches],
       discovery: peerDiscovery.dnsDiscovery,
     },

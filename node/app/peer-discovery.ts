@@ -22,7 +22,7 @@ import {
   HTTP_ADDRESS_LOOKUP_OPTIONS,
 } from '../runtime/address-lookup.ts';
 import { KnownAddresses, type LungAddressSource } from '../runtime/known-addresses.ts';
-import { createAddressFileAccessor } from '../storage/state-directory.ts';
+import { createHintFileAccessor } from '../storage/state-directory.ts';
 import type { Lungs } from './lungs.ts';
 import { systemClock as clock } from '../system/clock.ts';
 import { resolveHostName, listLocalAddresses } from './machine.ts';
@@ -191,9 +191,7 @@ function createMemberLookup(core: Core, ownId: NodeId, lungs: Lungs): MemberLook
       self: ownId,
       listReachableMembers: () => listReachableMembers(core),
       listPassiveMembers: () => listPassiveMembers(core, lungs),
-      // An offline member matters only while it still counts for quorums. After that, its `countsUntilMs` is null.
-      isAnyMemberUnreachable: () =>
-        core.getMembersReport().absent.some((member) => member.countsUntilMs !== null),
+      isAnyMemberUnreachable: () => core.getMembersReport().absent.length > 0,
       requestMembers: async (peer) => {
         const membersFromP2p = await p2p?.current.fetchMembers(peer);
         const members = membersFromP2p ?? (await http.fetchMembers(peer));
@@ -233,7 +231,7 @@ function createKnownAddresses({ stateDir }: Config, core: Core, lungs: Lungs): K
 
   return new KnownAddresses({
     clock,
-    file: createAddressFileAccessor(stateDir),
+    file: createHintFileAccessor(stateDir, 'addresses.json'),
     lungs: addressSources,
     listQuorumMembers: () => core.listCountedMembers(),
   });

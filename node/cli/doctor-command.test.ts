@@ -153,7 +153,7 @@ async function runDoctor(
   const status = api.getStatus();
   const absent = overrides.peers
     .filter((peer) => peer.http.state === 'dead')
-    .map((peer) => ({ id: peer.peerId, silentMs: 1, lastSeenAtMs: 1, countsUntilMs: 2 }));
+    .map((peer) => ({ id: peer.peerId, silentMs: 1, lastSeenAtMs: 1 }));
   const members = { ...status.members, counted: overrides.peers.length + 1, absent };
   api.getStatus = () => ({ ...status, members, ...overrides });
   const url = await startNode(api);

@@ -32,7 +32,7 @@ it.each<[string, readonly DoctorFinding[], RegExp, RegExp]>([
   ],
   [
     'a member that is gone',
-    checkMembers(withSilent([{ peer_id: 'A', counts_until: 1 }])),
+    checkMembers(withSilent([{ peer_id: 'A' }])),
     /is unreachable/,
     /Start that member/,
   ],
@@ -56,10 +56,7 @@ it('finds nothing wrong with members that are reached', () => {
   expect(findings.map(({ isFine }) => isFine)).toEqual([true]);
 });
 
-it.each([
-  ['has left', []],
-  ['was stopped and no longer counts', [{ peer_id: 'A', counts_until: null }]],
-])('finds nothing wrong with a member that %s', (_what, absent) => {
+it.each([['has left', []]])('finds nothing wrong with a member that %s', (_what, absent) => {
   expect(checkMembers(withSilent(absent))).toMatchObject([
     { isFine: true, text: '0 other members are reachable' },
   ]);

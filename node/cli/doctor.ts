@@ -242,16 +242,9 @@ function checkTransports(peer: PeerStatus, expectsP2p: boolean): readonly Doctor
   return [{ about: 'members', isFine: false, text, advice }];
 }
 
-/**
- * Reports each absent member that still counts towards quorums. A member that stays absent for long stops counting, and
- * is then no longer reported.
- */
 function checkAbsentMembers(status: StatusResponse): readonly DoctorFinding[] {
   const absentMembers = status.members?.absent ?? [];
-  // `counts_until` is the time at which the member will stop counting, or null if it has already stopped.
-  const expectedMembers = absentMembers.filter((member) => member.counts_until !== null);
-
-  return expectedMembers.map(({ peer_id: peerId }): DoctorFinding => {
+  return absentMembers.map(({ peer_id: peerId }): DoctorFinding => {
     const url = status.peers.find((peer) => peer.peer_id === peerId)?.url ?? null;
     const memberName = url === null ? peerId : `${peerId} (${url})`;
     const advice = getAbsentMemberAdvice(status, url);

@@ -14,7 +14,9 @@ import { fstatSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { getErrorCode, CommandError, EXIT_CODE } from '../errors.ts';
+import type { UnconfirmedWriteResponse, WriteResponse } from '../http/schemas.ts';
 import type { CommandContext, Command } from './command.ts';
+import { STATUS_ACCEPTED } from './node-client.ts';
 import { splitJsonObject } from './raw-json.ts';
 import { toUnicodeEscapes } from './terminal.ts';
 import { ENTRY_API_PATH, fetchListingPages } from './entries-api.ts';
@@ -35,7 +37,7 @@ const INVISIBLE_CHARACTER_PATTERN = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
 const WRITE_CONCERN_OPTION: readonly [string, string] = [
   '-w, --w <members>',
-  'how many members must store the write on disk before the node responds: a number, majority, all or zones:N',
+  'fail unless this many members store the write on disk: a number, majority, all or zones:N',
 ];
 
 export const ENTRY_COMMANDS: readonly Command[] = [
@@ -70,6 +72,9 @@ export const ENTRY_COMMANDS: readonly Command[] = [
       ['--ttl <time>', 'the value expires after this time: a number and ms, s, m, h or d'],
       WRITE_CONCERN_OPTION,
     ],
+    help:
+      'Waits until a majority of the members have the write on disk. If the node reaches no majority, it stores ' +
+      'the write all the same, and the output begins with "unconfirmed". With -w majority, the command fails instead.',
     examples: [
       'aethel put hello world',
       'aethel put limits \'{"most": 5}\' --as json -w majority',
@@ -188,17 +193,20 @@ async function deleteByPrefix(context: CommandContext, prefix: string): Promise<
   const client = context.createClient();
 
   let deletedCount = 0;
+  let isConfirmed = true;
   let afterKey: string | null = null;
   do {
     const body: string = JSON.stringify({ prefix, after: afterKey });
     const response = await client.request(path, { method: 'POST', body });
     const page = JSON.parse(response.text) as { readonly count: number; readonly next_after: string | null };
     deletedCount += page.count;
+    if (response.status === STATUS_ACCEPTED) isConfirmed = false;
     afterKey = page.next_after;
   } while (afterKey !== null);
 
   const countText = deletedCount === 1 ? '1 key' : `${deletedCount} keys`;
-  context.printResult(`deleted ${countText}`, { deleted: deletedCount });
+  const text = `${isConfirmed ? '' : 'unconfirmed: '}deleted ${countText}`;
+  context.printResult(text, { deleted: deletedCount, confirmed: isConfirmed });
   return EXIT_CODE.ok;
 }
 
@@ -254,9 +262,13 @@ export function warnAboutUnreadableKeys(context: CommandContext, keys: readonly 
 }
 
 function printWriteResult(context: CommandContext, responseText: string): void {
-  const result = JSON.parse(responseText) as { readonly acks: number; readonly version: string };
+  const result = JSON.parse(responseText) as UnconfirmedWriteResponse | WriteResponse;
   const memberCountText = result.acks === 1 ? '1 member' : `${result.acks} members`;
-  context.printResult(`on disk at ${memberCountText}, version ${result.version}`, result);
+  const copiesText =
+    'need' in result
+      ? `unconfirmed: on disk at only ${memberCountText} of the ${result.need} needed`
+      : `on disk at ${memberCountText}`;
+  context.printResult(`${copiesText}, version ${result.version}`, result);
 }
 
 function isExactlyOneGiven(first: string | undefined, second: string | undefined): boolean {

@@ -61,7 +61,7 @@ function listUnprobedMembers(
 ): readonly SkippedProbe[] {
   const probedIds = new Set(probedPeers.map((peer) => peer.peer_id));
   const absentMembers = (status.members?.absent ?? [])
-    .filter((member) => member.counts_until !== null && !probedIds.has(member.peer_id))
+    .filter((member) => !probedIds.has(member.peer_id))
     .map((member) => ({ name: member.peer_id, reason: 'unreachable' }));
 
   const otherMemberCount = (status.members?.counted ?? 1) - 1;

@@ -37,6 +37,8 @@ export interface NodeRequestOptions {
 
 /** This is a little longer than the 60 s for which a write may wait for other members. */
 const DEFAULT_IDLE_TIMEOUT_MS = 65_000;
+/** The status of a write that the node has stored, but that a majority has not confirmed. */
+export const STATUS_ACCEPTED = 202;
 const STATUS_UNAUTHORIZED = 401;
 const STATUS_NOT_FOUND = 404;
 /** The problem type (RFC 9457) with which a node reports that a key has no value. */
@@ -54,6 +56,10 @@ const UNKNOWN_AUTHORITY_PATTERN =
 export const ISOLATED_NODE_WARNING =
   'the node reaches no other member, so its data may be old; run `aethel doctor`, or use another node with --at';
 
+const UNCONFIRMED_WRITE_WARNING =
+  'the node has stored the data, but a majority of the members has not confirmed it, so it is lost if this ' +
+  'node’s disk is lost; it continues to replicate, and `aethel status` shows the progress';
+
 /** Sends requests to one node. It follows no redirects, so the token reaches only that node's URL. */
 export class NodeClient {
   /** The base URL of the node, without a trailing slash. */
@@ -61,7 +67,7 @@ export class NodeClient {
   readonly #token: string | null;
   readonly #tls: SecureContextOptions | null;
   readonly #proxies: Proxies;
-  #hasWarnedAboutIsolation = false;
+  readonly #printedWarnings = new Set<string>();
 
   /**
    * @param token The bearer token for the HTTP API, or null to send none.
@@ -101,10 +107,8 @@ export class NodeClient {
     const text = await this.#readBody(response);
 
     const isNodeIsolated = response.headers['aethel-cut-off'] !== undefined;
-    if (isNodeIsolated && !this.#hasWarnedAboutIsolation) {
-      this.#hasWarnedAboutIsolation = true;
-      console.error(`aethel: ${ISOLATED_NODE_WARNING}`);
-    }
+    if (isNodeIsolated) this.#warnOnce(ISOLATED_NODE_WARNING);
+    if (status === STATUS_ACCEPTED) this.#warnOnce(UNCONFIRMED_WRITE_WARNING);
 
     // The node's own error responses contain a problem type that starts with `urn:aethel:`.
     const isProxyError = GATEWAY_STATUSES.has(status) && !text.includes('urn:aethel:');
@@ -176,6 +180,11 @@ export class NodeClient {
     const isAnyStatusAccepted = options.expectedStatuses === null;
     if (isSuccess(status) || isAnyStatusAccepted) return response;
     throw this.#createRefusedError(status, await this.#readBody(response));
+  }
+
+  #warnOnce(warning: string): void {
+    if (!this.#printedWarnings.has(warning)) console.error(`aethel: ${warning}`);
+    this.#printedWarnings.add(warning);
   }
 
   async #isProxyLoginRefused(proxyOrigin: string | null, result: ProxiedRequestResult): Promise<boolean> {

@@ -12,10 +12,10 @@ const createIds = (prefix: string, count: number): NodeId[] =>
 
 it.each([3, 100])('members names all of %i absent members that the node has never met', async (count) => {
   const ids = createIds('old', count);
-  const absent = ids.map((id) => ({ id, silentMs: 1, lastSeenAtMs: null, countsUntilMs: 1_000 }));
+  const absent = ids.map((id) => ({ id, silentMs: 1, lastSeenAtMs: null }));
   const rows = await listMembers({ absent, countedIds: ids });
 
-  expect(ids.map((id) => rows.get(id))).toEqual(ids.map(() => 'until 1970-01-01T00:00:01Z'));
+  expect(ids.map((id) => rows.get(id))).toEqual(ids.map(() => 'yes'));
 });
 
 it('members names the members of a large cluster with which the node has no link', async () => {

@@ -95,9 +95,10 @@ function formatStatus(status: StatusResponse): string {
     `${reachedPeers.length} of ${peers.length} peers, ${divergedPeers.length} with another root`,
   ]);
 
-  // `w=` is the parameter with which a client chooses how many members must acknowledge a write.
   if (members !== undefined)
     rows.push(['members', `${members.counted} count for w=, a majority is ${members.needed_majority}`]);
+  if (status.unconfirmed_writes !== undefined)
+    rows.push(['unconfirmed', `${status.unconfirmed_writes} of this node’s writes are on too few disks`]);
   for (const zone of members?.zones ?? [])
     rows.push(['in zone', `${zone.name}: ${zone.reachable} of ${zone.counted} members reachable`]);
 
@@ -107,16 +108,9 @@ function formatStatus(status: StatusResponse): string {
 
 /** Formats the output of `aethel members`: a table with this node, its peers, and all other members that it knows. */
 function formatMembers(status: StatusResponse): string {
-  const absentMembers = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
   const countingIds = new Set(status.members?.counting);
 
-  const describeCounting = (peerId: string): string => {
-    // An absent (offline) member keeps counting until `counts_until`, which becomes null once that time is over.
-    // `countsUntilMs` is undefined if the member is not absent.
-    const countsUntilMs = absentMembers.get(peerId)?.counts_until;
-    if (countsUntilMs === null || !countingIds.has(peerId)) return 'no';
-    return countsUntilMs === undefined ? 'yes' : `until ${formatIsoTime(countsUntilMs)}`;
-  };
+  const describeCounting = (peerId: string): string => (countingIds.has(peerId) ? 'yes' : 'no');
 
   // The table has a column for the zone only if some node has a zone.
   const hasZones = status.zone !== undefined || status.peers.some((peer) => peer.zone !== undefined);
@@ -141,7 +135,7 @@ function formatMembers(status: StatusResponse): string {
   }
 
   // The last rows list the members to which the node has no connection. In a large cluster, that is most members.
-  const unconnectedIds = new Set([...countingIds, ...absentMembers.keys()]);
+  const unconnectedIds = new Set(countingIds);
   for (const peer of status.peers) unconnectedIds.delete(peer.peer_id);
   for (const peerId of unconnectedIds) addRow([peerId, '-', '-', '-', 'unknown', describeCounting(peerId)]);
 

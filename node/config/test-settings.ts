@@ -27,9 +27,7 @@ const TEST_SETTINGS: Readonly<Record<keyof TestConfig, TestSetting>> = {
   limitsSeed: {
     name: 'AETHEL_TEST_LIMITS_SEED',
     isOn: ({ limitsSeed }) => limitsSeed !== null,
-    risk:
-      'a member that is offline for a minute may no longer count towards a majority, ' +
-      'so one node alone can acknowledge a w=majority write',
+    risk: 'queues and messages are tiny, and deletes are kept for only a minute for a member that is offline',
     overrides: ['AETHEL_MEMBER_ABSENCE_MS'],
   },
   failpoints: {

@@ -233,9 +233,8 @@ export const VariablesSchema = z.object({
   AETHEL_MEMBER_ABSENCE_MS: createIntegerSchema(10_000, 999_999_999)
     .default(604_800_000)
     .describe(
-      'A member that is offline for this long no longer counts towards write quorums (`w=`). The value must ' +
-        'exceed the longest partition that you expect: after this time, both sides of a partition accept ' +
-        '`w=majority`.',
+      'How long the markers of deletes (tombstones) are kept for a member that is offline. The member counts ' +
+        'towards majorities until it leaves, or is forgotten or revoked.',
     ),
   AETHEL_OPERATOR_KEY: createCustomSchema(
     (name) => (isNodeId(name) ? name : null),
@@ -296,9 +295,8 @@ export const VariablesSchema = z.object({
   AETHEL_TEST_LIMITS_SEED: createIntegerSchema(0, 0xffff_ffff)
     .optional()
     .describe(
-      'For tests only. The node generates small page sizes, queue limits and timeouts from this seed, and a ' +
-        'member that is offline for a minute may no longer count for `w=`. The seed must be the same on all ' +
-        'nodes, and cannot be combined with `AETHEL_MEMBER_ABSENCE_MS`.',
+      'For tests only. The node generates small page sizes, queue limits and timeouts from this seed. The ' +
+        'seed must be the same on all nodes, and cannot be combined with `AETHEL_MEMBER_ABSENCE_MS`.',
     ),
   AETHEL_TEST_FAILPOINTS: createBooleanSchema()
     .default(false)

@@ -270,11 +270,11 @@ it.each([
 
 describe('acknowledgements', () => {
   it.each<readonly [string, AckRequirement | null]>([
-    ['', null],
+    ['', { need: 'majority', timeoutMs: 5000, acceptsFewer: true }],
     ['?w=1', null],
     ['?w=1&timeout_ms=60000', null],
-    ['?signatures=0', null],
-    ['?signatures=1', { need: 1, timeoutMs: 5000, withSignatures: true }],
+    ['?signatures=0&timeout_ms=9', { need: 'majority', timeoutMs: 9, acceptsFewer: true }],
+    ['?w=1&signatures=1', { need: 1, timeoutMs: 5000, withSignatures: true }],
     ['?w=all&signatures=1', { need: 'all', timeoutMs: 5000, withSignatures: true }],
     ['?w=2', { need: 2, timeoutMs: 5000 }],
     ['?w=majority', { need: 'majority', timeoutMs: 5000 }],

@@ -148,8 +148,6 @@ interface LogLines {
 /** Explains why a member has started or stopped counting towards write quorums (the `w=` parameter of a write). */
 const QUORUM_CHANGE_EXPLANATIONS = {
   met: 'this node has made contact with it',
-  silent: 'it has been unreachable for too long',
-  resting: 'it was stopped',
   left: 'it has left the cluster',
   dismissed: 'it is no longer on the list of members',
 } as const;

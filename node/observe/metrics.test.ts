@@ -184,12 +184,7 @@ it('counts writes by outcome, and passes them on unchanged', async () => {
   expect(text).toContain('aethel_write_duration_seconds_count 1');
 });
 
-const silent = (countsUntilMs: number | null): NodeStatus['members']['absent'][number] => ({
-  id: peer,
-  silentMs: 1,
-  lastSeenAtMs: 1,
-  countsUntilMs,
-});
+const silentMember: NodeStatus['members']['absent'][number] = { id: peer, silentMs: 1, lastSeenAtMs: 1 };
 
 function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] = [1]): NodeStatus {
   return {
@@ -228,8 +223,9 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
       counted: 2,
       majority: 2,
       zones: [{ name: 'b', counted: 1, reachable: 0 }],
-      absent: [silent(9), silent(null)],
+      absent: [silentMember],
     },
+    unconfirmedWrites: 3,
     localHealth: 1,
     conditions: [],
   };

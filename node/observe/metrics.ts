@@ -202,6 +202,11 @@ export class NodeMetrics {
     'Members that count for write quorums (w=), and members that have stopped responding',
     ['state'],
   );
+  readonly #unconfirmedWrites = this.#createGauge(
+    'aethel_unconfirmed_writes',
+    'Keys written or deleted at this node that are not yet known to be on a majority of the members',
+    [],
+  );
   readonly #zoneInfo = this.#createGauge('aethel_zone_info', 'Always 1; the label is the zone of this node', [
     'zone',
   ]);
@@ -442,14 +447,11 @@ export class NodeMetrics {
       this.#certificateExpiry.set({ setting }, untilMs / 1000);
   }
 
-  /** Reports how many members count towards write quorums, and how many of those members are silent. */
-  #updateMemberGauges({ members }: NodeStatus): void {
+  /** Reports the number of members, how many of them are silent, and how many writes wait for a majority of them. */
+  #updateMemberGauges({ members, unconfirmedWrites }: NodeStatus): void {
     this.#memberCounts.set({ state: 'counted' }, members.counted);
-
-    // `countsUntilMs` is the time until which an absent member still counts towards quorums. It is null for a member
-    // that no longer counts, and such a member is not reported as silent.
-    const silentMembers = members.absent.filter((member) => member.countsUntilMs !== null);
-    this.#memberCounts.set({ state: 'silent' }, silentMembers.length);
+    this.#memberCounts.set({ state: 'silent' }, members.absent.length);
+    this.#unconfirmedWrites.set(unconfirmedWrites);
   }
 
   /** Reports the zones, which are the sites or racks over which the members are spread. */

@@ -267,10 +267,9 @@ describe('a member that left', () => {
     expect(node.core.getPeerReports().map(({ id }) => id)).toEqual([node.peer(1)]);
   });
 
-  it('counts for w= after it was forgotten until the absence time is over, however long the node has been up', () => {
-    const absenceMs = 2 * policy.forgetMs;
-    const node = new Node(2, ['p2p'], { absenceMs });
-    node.run(absenceMs + MINUTE_MS);
+  it('counts for majorities after the contact was forgotten, and after the grace period', () => {
+    const graceMs = 2 * policy.forgetMs;
+    const node = new Node(2, ['p2p'], { graceMs });
     const gone = node.peer(0);
     node.silent.add(gone);
     node.step({ type: 'link', peer: gone, lung: 'p2p', state: 'down', reason: 'closed' });
@@ -280,14 +279,9 @@ describe('a member that left', () => {
     expect({ counted, majority }).toEqual({ counted: 3, majority: 2 });
     const silentMs = absent[0]?.silentMs ?? 0;
     const lastSeenAtMs = node.wallMs - silentMs;
-    const countsUntilMs = node.wallMs + absenceMs - silentMs;
-    expect(absent).toEqual([{ id: gone, silentMs, lastSeenAtMs, countsUntilMs }]);
-    node.run(absenceMs - policy.forgetMs);
-    expect(node.core.getMembersReport()).toMatchObject({
-      counted: 2,
-      majority: 2,
-      absent: [{ countsUntilMs: null }],
-    });
+    expect(absent).toEqual([{ id: gone, silentMs, lastSeenAtMs }]);
+    node.run(graceMs);
+    expect(node.core.getMembersReport()).toMatchObject({ counted: 3, majority: 2, unreachable: [gone] });
   });
 });
 
@@ -324,7 +318,7 @@ it('signs nothing while it heals, not even about itself', () => {
   const node = new Node(1);
   node.step({ type: 'start', loss: { atMs: EPOCH_MS, members: [] } });
   const write = { request: 1, entries: [], precondition: null, acks: null };
-  for (const about of [{ shutdown: 'stopped' }, { auditEnd: '0'.repeat(64) }] as const)
+  for (const about of [{ departure: 'left' }, { auditEnd: '0'.repeat(64) }] as const)
     node.step({ type: 'write', writes: [{ ...write, ...about }] });
   expect(node.outcomes).toMatchObject([{ reason: 'healing' }, { reason: 'healing' }]);
   expect(node.core.state.countRecords()).toBe(0);

@@ -28,7 +28,16 @@
  * `always(…)` asserts an invariant. `sometimes(…)` only marks a rare case for the coverage report of the tests.
  */
 import { always, sometimes } from './assertions.ts';
-import type { Effect, Input, StepContext, TimerName, WriteOutcome, WriteRequest } from './inputs-effects.ts';
+import type {
+  AckRequirement,
+  AckShortfall,
+  Effect,
+  Input,
+  StepContext,
+  TimerName,
+  WriteOutcome,
+  WriteRequest,
+} from './inputs-effects.ts';
 import { catchCodecError } from './codec.ts';
 import type { CoreDependencies, CoreOptions, SavedCoreState } from './defaults.ts';
 import type { RecordOrigin, LungName } from './events.ts';
@@ -90,6 +99,8 @@ export class Core implements ReadView {
   readonly #initialSync: WiredModules['initialSync'];
   readonly #recovery: WiredModules['recovery'];
   readonly #gossip: WiredModules['gossip'];
+  readonly #unconfirmedWrites: WiredModules['unconfirmedWrites'];
+  readonly #isMemberCountKnown: WiredModules['isMemberCountKnown'];
   readonly #createResponse: WiredModules['createResponse'];
 
   /** The root that the latest `root` event reported. `#handleStart` sets the first value. */
@@ -118,6 +129,8 @@ export class Core implements ReadView {
     this.#initialSync = modules.initialSync;
     this.#recovery = modules.recovery;
     this.#gossip = modules.gossip;
+    this.#unconfirmedWrites = modules.unconfirmedWrites;
+    this.#isMemberCountKnown = modules.isMemberCountKnown;
     this.#createResponse = modules.createResponse;
   }
 
@@ -260,11 +273,12 @@ export class Core implements ReadView {
   }
 
   #handleStart(input: TaggedInput<'start'>): void {
-    const { loss, isJoining, recovery = null, savedCertificates = [] } = input;
+    const { loss, isJoining, recovery = null, savedCertificates = [], confirmedSequence = 0 } = input;
 
     this.#recovery.start(recovery, savedCertificates);
     this.#recovery.checkForNewcomer(isJoining ?? false);
     this.#initialSync.start(loss, isJoining);
+    this.#unconfirmedWrites.start(confirmedSequence);
     this.#mode.start();
     this.#lastReportedRoot = this.#replica.getRoot();
     this.#contact.timerScheduler.start();
@@ -318,6 +332,7 @@ export class Core implements ReadView {
     if (this.#recordFilter.expireRefusals()) this.#reconciler.retryRefusedRecords();
     this.#tombstones.collect();
     this.#initialSync.update();
+    this.#unconfirmedWrites.update();
     this.#repair.onTick();
 
     this.#gossip.emitHedgedEvent();
@@ -338,6 +353,7 @@ export class Core implements ReadView {
       if (isStillKnown) this.#reconciler.startSessionIfDue(peer);
       this.#gossip.requestMissingAcks(peer);
     }
+    this.#gossip.endHopelessWrites();
   }
 
   /** Lets the modules write the records that this node creates without a client's request, and sends those records. */
@@ -420,16 +436,19 @@ export class Core implements ReadView {
     // mutation point: acknowledge-write
     const accepted = writes.flatMap((write) => this.#applyWrite(write) ?? []);
 
+    const waitsForMembers = ({ requiredAcks, shortfall }: AppliedWrite): boolean =>
+      requiredAcks > 1 && shortfall === null;
+
     // Waiting must begin before the records are sent. Otherwise the gossip would not request acknowledgements.
     for (const write of accepted) {
-      if (write.requiredAcks > 1) this.#gossip.startWaitingForAcks(write);
+      if (waitsForMembers(write)) this.#gossip.startWaitingForAcks(write);
     }
 
     const newRecords = accepted.flatMap((write) => write.result.records);
     this.#spreadAsLocalWrite(newRecords);
 
     for (const write of accepted) {
-      if (write.requiredAcks <= 1) this.#gossip.replyWithoutWaiting(write);
+      if (!waitsForMembers(write)) this.#gossip.replyWithoutWaiting(write);
     }
   }
 
@@ -466,9 +485,25 @@ export class Core implements ReadView {
       return null;
     }
 
+    const shortfall = this.#findShortfall(acks, requiredAcks);
+    const isOnMajority = this.#roster.count === 1 && this.#isMemberCountKnown() && shortfall === null;
+    if (!isOnMajority) this.#unconfirmedWrites.add(result.records);
+
     // If nothing was written, other members have nothing to acknowledge.
     const hasWrittenRecords = result.written.length > 0;
-    return { request, requiredAcks: hasWrittenRecords ? requiredAcks : 1, acks, result };
+    return { request, requiredAcks: hasWrittenRecords ? requiredAcks : 1, shortfall, acks, result };
+  }
+
+  /** Returns why a write that accepts fewer acknowledgements cannot get enough now, or null if it should wait. */
+  #findShortfall(acks: AckRequirement | null, requiredAcks: number): AckShortfall | null {
+    if (acks?.acceptsFewer !== true) return null;
+    if (this.#isMemberCountKnown() && acks.isWaitingToJoin !== true)
+      return this.#gossip.mayReachMembers(requiredAcks) ? null : { need: requiredAcks, reason: 'members' };
+
+    // The node may not know any other member yet, but its own copy is certainly not enough.
+    const need = Math.max(2, requiredAcks);
+    const reachesNobody = this.#mode.state.mode === 'NONE';
+    return { need, reason: reachesNobody ? 'members' : 'catching-up' };
   }
 
   /** Returns the reason why this node cannot accept the write now, or null if it can. The write is not applied here. */
@@ -501,7 +536,8 @@ export class Core implements ReadView {
       );
 
     // mutation point: accept-alone
-    if (requiredAcks <= 1) return null;
+    if (write.acks === null || write.acks.acceptsFewer === true) return null;
+    if (write.acks.isWaitingToJoin === true) return { ok: false, reason: 'members', reachable: 1, need: 2 };
     return this.#roster.checkReachableMembers(requiredAcks);
   }
 
@@ -813,7 +849,7 @@ export class Core implements ReadView {
   }
 
   listCountedMembers(): readonly NodeId[] {
-    return this.#contact.members.listCountedIds();
+    return this.#contact.members.listIds();
   }
 
   get damagedValues(): ReadView['damagedValues'] {
@@ -840,6 +876,10 @@ export class Core implements ReadView {
 
   getMembersReport(): MembersReport {
     return this.#roster.createReport();
+  }
+
+  get unconfirmedWrites(): ReadView['unconfirmedWrites'] {
+    return this.#unconfirmedWrites;
   }
 
   findZone(id: NodeId): string | null {

@@ -33,12 +33,10 @@ export type SyncStrategy = 'equal' | 'delta' | 'snapshot' | 'descent';
 /**
  * Why a member starts or stops counting towards write quorums:
  * - `met`: A message from the member was received, or the member was admitted.
- * - `silent`: The member has been silent for too long.
- * - `resting`: The member announced its shutdown, and has been silent since then.
  * - `left`: The member has left the cluster permanently.
  * - `dismissed`: The member is no longer on the member list.
  */
-export type MemberCountReason = 'met' | 'silent' | 'resting' | 'left' | 'dismissed';
+type MemberCountReason = 'met' | 'left' | 'dismissed';
 
 /** Reports that a member has started or stopped counting towards write quorums (the `w=` parameter of a write). */
 export interface MemberCountChange {

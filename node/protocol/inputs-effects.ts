@@ -21,7 +21,7 @@ import type { LatticeEvent, LungName } from './events.ts';
 import type { AwaitedBatch, BatchAcknowledgement, RelayedAcks } from './gossip/batch.ts';
 import type { Digest, NodeId, RecordId } from './ids.ts';
 import type { MembershipDecision } from './members/certificate.ts';
-import type { ShutdownNotice } from './members/shutdown.ts';
+import type { DepartureNotice } from './members/departure.ts';
 import type { PreviousKeyState } from './state/pending-changes.ts';
 import type { LogEntry } from './state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
@@ -89,6 +89,16 @@ export interface AckRequirement {
   /** The number of zones that those members must span. It is at most `need`. By default, zones do not matter. */
   readonly zones?: number;
   readonly timeoutMs: number;
+  /**
+   * Whether the write succeeds with a `shortfall` if too few members can acknowledge it, instead of failing. It then
+   * waits only as long as enough members may still respond. The default is false.
+   */
+  readonly acceptsFewer?: boolean;
+  /**
+   * Whether the node had addresses of other nodes, but had never met a member, when the write arrived. The size of the
+   * cluster is then unknown, so the write gets no quorum. The default is false.
+   */
+  readonly isWaitingToJoin?: boolean;
   /** Whether the reply must include the signatures of those members. The default is false. */
   readonly withSignatures?: boolean;
 }
@@ -100,6 +110,18 @@ export interface Acknowledgement {
   readonly signatures: readonly { readonly member: NodeId; readonly signature: Uint8Array }[];
 }
 
+/** Explains why a write with `acceptsFewer` has ended with too few acknowledgements. */
+export interface AckShortfall {
+  /** The number of members that should have had the write. */
+  readonly need: number;
+  /**
+   * - `members`: Too few members are reachable, or accept the write.
+   * - `timeout`: Enough members seem reachable, but too few have responded in time.
+   * - `catching-up`: This node is catching up or recovering, so it may not know all members.
+   */
+  readonly reason: 'members' | 'timeout' | 'catching-up';
+}
+
 /** The result of a client's write. After every failure except `acks`, nothing has been written. */
 export type WriteOutcome =
   | {
@@ -107,6 +129,8 @@ export type WriteOutcome =
       readonly written: readonly WriteEntryResult[];
       /** The number of members that have the write on disk, including this node. */
       readonly acks: number;
+      /** This is present if `acks` is less than the write needed. The write will still replicate. */
+      readonly shortfall?: AckShortfall;
       /** The signed acknowledgements of those members. They are present only if the client requested them. */
       readonly acknowledgements?: readonly Acknowledgement[];
     }
@@ -179,8 +203,8 @@ export interface WriteRequest {
    * to the core. By default, there is no deadline.
    */
   readonly deadlineMs?: number | undefined;
-  /** If present, the node writes this notice of its shutdown instead of the entries. See members/shutdown.ts. */
-  readonly shutdown?: ShutdownNotice;
+  /** If present, the node writes this notice of its departure instead of the entries. See members/departure.ts. */
+  readonly departure?: DepartureNotice;
   /**
    * If present, the node writes this admission or removal of other nodes instead of the entries. See
    * members/certificate-index.ts.
@@ -222,6 +246,8 @@ export interface StartConditions {
   readonly recovery?: RecoveryPlan | null;
   /** The membership certificates that were saved outside the store. They are used if the store has lost records. */
   readonly savedCertificates?: readonly VerifiedRecord[];
+  /** The last known value of `ReadView.unconfirmedWrites.confirmedSequence`. The default is 0. */
+  readonly confirmedSequence?: number;
 }
 
 /** Something that has happened to the node. The core processes one input in each step. */

@@ -34,6 +34,12 @@ export interface ReadView {
   getHealthMultiplier(now: number): number;
   /** Reports how many members count, and which members are currently silent. */
   getMembersReport(): MembersReport;
+  /** This node's writes that are not known to be on a majority of the members. See upkeep/unconfirmed-writes.ts. */
+  readonly unconfirmedWrites: {
+    readonly count: number;
+    /** All of this node's writes up to this sequence number are on a majority. It is passed to the next start. */
+    readonly confirmedSequence: number;
+  };
   /** Returns the zone (site or rack) of this node or of another node, or null if no zone is known. */
   findZone(id: NodeId): string | null;
   /**
@@ -197,11 +203,6 @@ export interface AbsentMember {
   readonly silentMs: number;
   /** When the member was last seen, in ms since the epoch, or null if that is unknown. */
   readonly lastSeenAtMs: number | null;
-  /**
-   * When the member will stop counting if it stays silent and this node keeps running, in ms since the epoch. It is
-   * null if the member has already stopped counting.
-   */
-  readonly countsUntilMs: number | null;
 }
 
 /** A zone (site or rack) that has members that count. The numbers include this node if it is in the zone. */
@@ -226,6 +227,8 @@ export interface MembersReport {
   readonly counted: number;
   /** The number of those members that would currently respond to a request, including this node. */
   readonly reachable: number;
+  /** The members that would currently not respond. */
+  readonly unreachable: readonly NodeId[];
   /** The number of members that a write with `w=majority` needs. */
   readonly majority: number;
   /** The members that are currently silent, starting with the member that has been silent longest. */

@@ -17,10 +17,10 @@ it.each(Object.entries(SMALL_LIMIT_RANGES))(
   },
 );
 
-it('leaves the failure detector as it is, and keeps tombstones for every member that counts', () => {
+it('leaves the failure detector as it is', () => {
   for (const limits of DRAWN) {
     const { policy, ...others } = applySmallLimits(CORE_DEFAULTS, limits);
     expect(CORE_DEFAULTS).toMatchObject(others);
-    expect(policy.graceMs).toBeGreaterThanOrEqual(policy.absenceMs);
+    expect(policy.beatMs).toBe(CORE_DEFAULTS.policy.beatMs);
   }
 });

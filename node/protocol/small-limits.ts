@@ -52,13 +52,11 @@ export const SMALL_LIMIT_RANGES = {
   /** The pause in the background check of the store. It must be far longer than a flush to disk. */
   scrubPauseMs: [4_000, 8_000],
 
-  // These limits decide how long a stopped or silent member still counts towards quorums.
-  stoppedMs: [1_000, 2_000],
   /**
-   * This must exceed the network partitions of the chaos tests, which last up to 15 seconds. Otherwise each side would
-   * stop counting the other side and have a majority of its own, and deleted values would return.
+   * How long the collection of tombstones waits for a silent member. This must exceed the network partitions of the
+   * chaos tests, which last up to 15 seconds.
    */
-  absenceMs: [60_000, 90_000],
+  graceMs: [60_000, 90_000],
 
   // These limits are applied by the runtime, outside the core.
   /** The number of queued entries at which writes go to the core without waiting for the next flush to disk. */
@@ -129,9 +127,7 @@ export function applySmallLimits(options: CoreOptions, limits: SmallLimits): Cor
       collectBatchSize: limits.collectMax,
       maxTimestampRewritesPerTick: limits.restampMax,
       scrubPauseMs: limits.scrubPauseMs,
-      stoppedMs: limits.stoppedMs,
-      absenceMs: limits.absenceMs,
-      graceMs: limits.absenceMs,
+      graceMs: limits.graceMs,
     },
   };
 }

@@ -14,7 +14,6 @@ import { computeRequiredAcks } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
 import type { NodeId } from './ids.ts';
 import { toCertificateKey } from './members/certificate.ts';
-import { AliveNotices } from './members/alive-notices.ts';
 import { Roster } from './members/roster.ts';
 import { Suspicions } from './members/suspicions.ts';
 import { Zones } from './members/zones.ts';
@@ -39,6 +38,7 @@ import { Repair } from './upkeep/repair.ts';
 import { Refusals } from './upkeep/refusals.ts';
 import { Scrub } from './upkeep/scrub.ts';
 import { TombstoneCollector } from './upkeep/tombstones.ts';
+import { UnconfirmedWrites } from './upkeep/unconfirmed-writes.ts';
 import { DuplicateIdGuard } from './upkeep/duplicate-id.ts';
 
 /**
@@ -63,7 +63,7 @@ export interface WiredModules {
   readonly replica: Replica;
   /** Tracks which peers are reachable over which lung, and sends heartbeats and polls. */
   readonly contact: ContactManager;
-  /** Decides which nodes are members, and how many of them count towards write quorums. */
+  /** Decides which nodes are members. */
   readonly roster: Roster;
   /** Decides which lung carries the data. */
   readonly mode: CurrentMode;
@@ -93,6 +93,10 @@ export interface WiredModules {
   readonly recovery: Recovery;
   /** Sends new records to the members, and collects their acknowledgements. */
   readonly gossip: Gossip;
+  /** Counts this node's writes that are not known to be on a majority of the members. */
+  readonly unconfirmedWrites: UnconfirmedWrites;
+  /** Returns false while this node is catching up or recovering, because it may not know all members then. */
+  readonly isMemberCountKnown: () => boolean;
   readonly createResponse: ResponseFactory;
 }
 
@@ -126,7 +130,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
   // Siblings are the concurrent records of one key. This module limits their number.
   const siblingLimiter = new SiblingLimiter({ step, replica, rng, canWrite });
   const recordFilter: RecordFilter = new RecordFilter(step, replica, refusals, siblingLimiter, {
-    isKnownNode: (id) => contact.hasPeer(id) || members.isCounted(id),
+    isKnownNode: (id) => contact.hasPeer(id) || members.has(id),
     onPeerLacksTombstone: (id) => reconciler.requestFullComparison(id),
   });
 
@@ -170,10 +174,10 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
 
   /**
    * In a large cluster, a node monitors only a few members directly. The other members are called passive. This
-   * function lists the passive members that count towards quorums, have a known URL and are not reported as down.
+   * function lists the passive members that have a known URL and are not reported as down.
    */
   const listMembersPresumedUp = (): readonly NodeId[] =>
-    [...view.membersWithUrl].filter((id) => members.isCounted(id) && contact.isPresumedUp(id));
+    [...view.membersWithUrl].filter((id) => members.has(id) && contact.isPresumedUp(id));
 
   // These modules decide who is a member, and whether this node's clock can be trusted.
   const suspicions = new Suspicions({ self, step, replica, view, members, wasSeenRecently }, policy);
@@ -182,8 +186,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       step,
       replica,
       hasMembers: () => members.size > 0,
-      // Only members that count towards quorums vote on the correct time. If there are none, all peers vote.
-      canVote: (id) => members.countedMemberCount === 0 || members.isCounted(id),
+      // Only members vote on the correct time. If there are none, all peers vote.
+      canVote: (id) => members.size === 0 || members.has(id),
       areWritesStopped: () => duplicateIdGuard.writeStopReason !== null || initialSync.isHealing,
     },
     policy,
@@ -198,7 +202,6 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     const isReportedDown = view.activeMembers !== null && view.isDown(id);
     return !isReportedDown || wasSeenRecently(id);
   };
-  const aliveNotices = new AliveNotices({ step, self, replica, members, view, wasSeenRecently }, policy);
   const roster: Roster = new Roster(
     {
       step,
@@ -207,7 +210,6 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       presence: members,
       zones,
       suspicions,
-      aliveNotices,
       view,
       isPresumedUp: (id) => contact.isPresumedUp(id),
       contact,
@@ -247,8 +249,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     refusals,
     listPeers: listPeerSyncStates,
     wasSeenRecently,
-    isAbsent: (id) => members.isAbsent(id),
-    getCountingMembers: () => members.listCountedIds(),
+    getCountingMembers: () => members.listIds(),
     chooseLung: (id) => reachability.chooseLung(id),
     mergeRecords: (records, sender, lung) => recordFilter.merge(records, sender, lung).refused,
     isInitialSyncDone: () => initialSync.state === 'done',
@@ -294,6 +295,21 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     listPeers: listPeerSyncStates,
   });
 
+  const isMemberCountKnown = (): boolean =>
+    initialSync.state === 'done' && recovery.hasMemberList && recovery.countsForQuorum;
+  const unconfirmedWrites = new UnconfirmedWrites({
+    self,
+    replica,
+    // In a large cluster, this node learns the states of its neighbours only, so they stand for all members.
+    listMembers: () => (view.activeMembers === null ? members.listIds() : [...view.activeMembers]),
+    getStableSerial: (id) => reconciler.getStableSerial(id),
+    isMemberCountKnown,
+  });
+
+  // A member whose P2P link is only suspect is not given up, because HTTP may be about to take over.
+  const mayStillRespond = (id: NodeId): boolean =>
+    isExpectedToRespond(id) || contact.getLinkHealth(id, 'p2p').state === 'suspect';
+
   // The gossip module sends new records.
   const signAcknowledgement = createAcknowledgementSigner(self, dependencies.sign);
   const gossip: Gossip = new Gossip(
@@ -302,12 +318,16 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       self,
       rng,
       listPeerIds: () => contact.listPeerIds(),
-      isCountedMember: (id) => members.isCounted(id),
+      isCountedMember: (id) => members.has(id),
+      listPossibleResponders: () => roster.listReachableMembers(mayStillRespond),
+      onAcknowledged: (records, ackCount) => {
+        if (2 * ackCount > roster.count) unconfirmedWrites.confirm(records);
+      },
       countZones: (ids) => zones.countMembersByZone(ids).size,
       partialView: {
         isLargeCluster: () => view.activeMembers !== null,
         isPassive: (id) => view.isPassive(id),
-        countMembers: () => members.countedMemberCount,
+        countMembers: () => members.size,
         listAvailablePassiveMembers: listMembersPresumedUp,
         openTemporaryContact: (id) => contact.openTemporaryContact(id),
       },
@@ -346,7 +366,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     if (medianWallMs !== null) return medianWallMs;
 
     // No peer has reported its clock. Only a node without other members may rely on its own clock alone.
-    return members.countedMemberCount === 0 ? step.wallMs : null;
+    return members.size === 0 ? step.wallMs : null;
   };
   const listLiveMembers = (): readonly NodeId[] => {
     const recentlySeenPeers = [...contact.listPeerIds()].filter(wasSeenRecently);
@@ -404,6 +424,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     initialSync,
     recovery,
     gossip,
+    unconfirmedWrites,
+    isMemberCountKnown,
     createResponse: respondFromState,
   };
 }

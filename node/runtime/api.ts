@@ -11,7 +11,7 @@
  * - A node is "catching up" from its start until it has fetched the records of the other cluster members. It then
  *   serves no request whose result depends on having all records.
  * - A node is "recovering" from a loss of records until it counts for quorums again. It then refuses conditional writes
- *   and writes that need a quorum.
+ *   and writes that demand a quorum.
  */
 import { NodeCatchingUpError, NodeHealingError, NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
@@ -121,34 +121,29 @@ export class Api implements LatticeApi {
     const refusal = this.#findWriteRefusal(entries);
     if (refusal !== null) return Promise.reject(refusal);
 
-    // `acks.need` is how many members must acknowledge the write. It is a number, or the text "majority" or "all".
-    const dependsOnMemberCount = typeof acks?.need === 'string';
-    if (dependsOnMemberCount && this.#isWaitingToJoin()) {
-      // The write is refused for too few reachable members. The size of the cluster is unknown, but the write needs at
-      // least one member besides this node.
-      return Promise.resolve({
-        ok: false,
-        reason: 'members',
-        reachable: 1,
-        need: 2,
-        root: driver.durableState.root,
-      });
-    }
+    // `acks.need` is a number, or the text "majority" or "all". A write that accepts fewer acknowledgements need not
+    // wait until the node knows the number of members. Neither need a write that is certain to be refused.
+    const isRelativeQuorum = typeof acks?.need === 'string';
+    const isWaitingToJoin = isRelativeQuorum && this.#isWaitingToJoin();
+    const dependsOnMemberCount = isRelativeQuorum && acks.acceptsFewer !== true && !isWaitingToJoin;
 
     // A node that lacks records could misjudge a precondition, the number of members, or whether a key exists. Such a
     // write waits until the node has caught up. A precondition needs `all` records. The other cases need only enough
     // records to report the `absence` of a key.
     const dependsOnRecords = (): boolean =>
       precondition !== null || dependsOnMemberCount || this.#hasDeleteOfAbsentKey(entries);
-    const requirement = precondition === null ? 'absence' : 'all';
-    if (!this.#isCaughtUp(requirement) && dependsOnRecords()) {
-      return this.waitUntilCaughtUp(requirement).then(() =>
+    const neededRecords = precondition === null ? 'absence' : 'all';
+    if (!this.#isCaughtUp(neededRecords) && dependsOnRecords()) {
+      return this.waitUntilCaughtUp(neededRecords).then(() =>
         this.write(entries, precondition, acks, deadlineMs),
       );
     }
 
+    const requirement = isWaitingToJoin ? { ...acks, isWaitingToJoin } : acks;
     const submitWrite = (): Promise<WriteOutcomeWithRoot> =>
-      diskReserve.writeIfSpaceAllows(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+      diskReserve.writeIfSpaceAllows(entries, () =>
+        driver.write(entries, precondition, requirement, deadlineMs),
+      );
     // A recovering node does not count for quorums, so a conditional write or a write with a quorum must wait.
     const mustWaitForRecovery = !core.countsForQuorum && needsQuorumMember({ precondition, acks });
     if (!mustWaitForRecovery) return submitWrite();
@@ -372,6 +367,7 @@ export class Api implements LatticeApi {
       size: core.state.countKeys(),
       siblings: core.state.countSiblings(),
       tombstones: core.state.tombstoneCount,
+      unconfirmedWrites: core.unconfirmedWrites.count,
       usage: core.getSpaceUsage(),
       peers: core.getPeerReports().map((peer) => this.#toPeerStatus(peer, nowMs)),
       members: { ...core.getMembersReport(), countedIds: core.listCountedMembers() },

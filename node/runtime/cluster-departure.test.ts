@@ -105,7 +105,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
   const modules = {
     driver: {
       waitForFlush: () => true,
-      announceShutdown: async (rest: string) => {
+      announceDeparture: async (rest: string) => {
         if (world.failsAt === rest) throw world.failure;
         world.said.push(rest);
         const signatures = world.signers.map((i) => ({

@@ -20,7 +20,7 @@ import type { ReadView } from '../protocol/read-view.ts';
 import type { Driver } from './driver.ts';
 
 export interface ClusterDepartureDependencies {
-  readonly driver: Pick<Driver, 'announceShutdown' | 'waitForFlush'>;
+  readonly driver: Pick<Driver, 'announceDeparture' | 'waitForFlush'>;
   readonly core: Pick<ReadView, 'getMembersReport' | 'getPeerReports' | 'state'>;
   readonly clock: Clock;
   /** Ends the process gracefully, so that the operator's request still gets its response. */
@@ -146,7 +146,7 @@ export class ClusterDeparture {
     let hasUncertainAttempt = false;
     for (;;) {
       try {
-        const outcome = await this.#dependencies.driver.announceShutdown('left', {
+        const outcome = await this.#dependencies.driver.announceDeparture('left', {
           need: 'majority',
           timeoutMs: ACKNOWLEDGEMENT_TIMEOUT_MS,
         });
@@ -169,7 +169,7 @@ export class ClusterDeparture {
    * @returns the members that signed an acknowledgement, or null if fewer than `requiredCount` other members did
    */
   async #requestFlushConfirmations(requiredCount: number): Promise<readonly NodeId[] | null> {
-    const outcome = await this.#dependencies.driver.announceShutdown('leaving', {
+    const outcome = await this.#dependencies.driver.announceDeparture('leaving', {
       // This node's own acknowledgement counts too.
       need: 1 + requiredCount,
       timeoutMs: ACKNOWLEDGEMENT_TIMEOUT_MS,

@@ -41,7 +41,7 @@ import {
   encodeRelayed,
 } from '../protocol/gossip/batch.ts';
 import type { MembershipDecision } from '../protocol/members/certificate.ts';
-import type { ShutdownNotice } from '../protocol/members/shutdown.ts';
+import type { DepartureNotice } from '../protocol/members/departure.ts';
 import { encodeSyncRequest } from '../protocol/sync/codec.ts';
 import { getMessageRecords, type SyncResponse } from '../protocol/sync/messages.ts';
 import {
@@ -231,9 +231,9 @@ export class Driver {
     return this.#submitWrite({ entries, precondition, acks, deadlineMs });
   }
 
-  /** Writes a signed record which announces that this node stops or leaves. Resolves like any other write. */
-  announceShutdown(shutdown: ShutdownNotice, acks: AckRequirement): Promise<WriteOutcomeWithRoot> {
-    return this.#submitWrite({ entries: [], precondition: null, acks, shutdown });
+  /** Writes a signed record which announces that this node leaves. Resolves like any other write. */
+  announceDeparture(departure: DepartureNotice, acks: AckRequirement): Promise<WriteOutcomeWithRoot> {
+    return this.#submitWrite({ entries: [], precondition: null, acks, departure });
   }
 
   /** Writes a signed record of an operator's decision to admit or remove other members. */

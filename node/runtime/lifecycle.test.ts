@@ -15,7 +15,7 @@ it('keeps the driver and its heartbeats running until the clients have left', as
     lookups: [],
     monitors: [],
     logger: { info: nothing },
-    countReachableMembers: () => 1,
+    confirmedWrites: { waitForMajority: nothing, stop: nothing },
   } as unknown as LifecycleDependencies;
   const stopped = new Lifecycle(modules, { drainMs: 2_000 } as LifecycleOptions).stop();
   await new Promise(setImmediate);

@@ -11,14 +11,13 @@ import { getErrorMessage } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { StartConditions } from '../protocol/inputs-effects.ts';
+import type { ConfirmedWrites } from './confirmed-writes.ts';
 import type { DnsDiscovery } from './dns-discovery.ts';
 import type { Driver } from './driver.ts';
 import type { Intake } from './intake.ts';
 
-/** The longest wait until the other members acknowledge that this node stops. They usually take a few ms. */
-const STOP_ANNOUNCEMENT_TIMEOUT_MS = 1_000;
-/** The longest wait for the acknowledgements of unfinished writes. It runs in parallel with the stop announcement. */
-const PENDING_WRITES_TIMEOUT_MS = STOP_ANNOUNCEMENT_TIMEOUT_MS;
+/** The longest wait until a majority has this node's writes. The members usually take a few ms. */
+const HANDOVER_TIMEOUT_MS = 1_000;
 /** The last flush to disk gets at least this long, even if the stop has already used up its time limit. */
 const MIN_FINAL_FLUSH_MS = 500;
 
@@ -44,8 +43,8 @@ export interface LifecycleDependencies extends StartConditions {
   readonly p2p: Lung | null;
   /** The lookups of members' addresses. They start by themselves when a link comes up, and only need to be stopped. */
   readonly lookups: readonly { readonly stop: () => void }[];
-  /** Returns the number of members that would respond now, including this node. */
-  readonly countReachableMembers: () => number;
+  /** Remembers across restarts which of this node's writes a majority has. */
+  readonly confirmedWrites: ConfirmedWrites;
   /** The periodic checks of the state directory, the secret files, the members' addresses and the node's health. */
   readonly monitors: readonly { start(): void; stop(): void }[];
   /** The discovery of members by DNS, or null if no DNS name is configured. */
@@ -136,50 +135,33 @@ export class Lifecycle {
   #startCore(): void {
     // The core receives the `StartConditions`, which describe what the node found in its state directory.
     const { driver, loss, isJoining = false, recovery = null, savedCertificates = [] } = this.#dependencies;
-    driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates });
+    const confirmedSequence = this.#dependencies.confirmedWrites.start();
+    driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates, confirmedSequence });
   }
 
   async #stopAllParts(): Promise<void> {
-    const { driver, server, http, p2p, lookups, discovery, storage, monitors } = this.#dependencies;
+    const { driver, server, http, p2p, lookups, discovery, storage, monitors, confirmedWrites } =
+      this.#dependencies;
     this.#logInfo('STARTUP', 'Stopping');
     discovery?.stop();
     for (const lookup of lookups) lookup.stop();
     for (const monitor of monitors) monitor.stop();
 
-    // The announcement is itself a write, so it must be submitted before `finishWrites` stops accepting writes.
     const deadlineMs = performance.now() + this.#options.drainMs;
-    await Promise.all([this.#announceStop(), driver.finishWrites(PENDING_WRITES_TIMEOUT_MS)]);
+    await Promise.all([
+      driver.finishWrites(HANDOVER_TIMEOUT_MS),
+      confirmedWrites.waitForMajority(HANDOVER_TIMEOUT_MS),
+    ]);
 
     // The driver stops only after the server has drained, so that it sends heartbeats until then. The members would
     // otherwise conclude that the open links are losing their packets.
     await server.waitUntilDrained(deadlineMs - performance.now());
     const finalFlushMs = Math.max(MIN_FINAL_FLUSH_MS, deadlineMs - performance.now());
-    await driver.stop(finalFlushMs);
+    await Promise.all([driver.stop(finalFlushMs), confirmedWrites.stop()]);
 
     await Promise.allSettled([server.close(), http.stop(), p2p?.stop()]);
     await storage.close();
     this.#logInfo('STARTUP', 'Stopped');
-  }
-
-  /**
-   * Notifies every reachable member that this node stops on purpose. Notifying one member is not enough, because that
-   * member may be stopping too.
-   */
-  async #announceStop(): Promise<void> {
-    const { driver, logger, countReachableMembers } = this.#dependencies;
-    const reachableCount = countReachableMembers();
-    const reachesOtherMembers = reachableCount > 1;
-    if (!reachesOtherMembers) return;
-
-    try {
-      const outcome = await driver.announceShutdown('stopped', {
-        need: reachableCount,
-        timeoutMs: STOP_ANNOUNCEMENT_TIMEOUT_MS,
-      });
-      logger.debug('notified the members that this node is stopping', { tag: 'STARTUP', heard: outcome.ok });
-    } catch (error) {
-      logger.debug('stopping without notifying the members', { tag: 'STARTUP', reason: String(error) });
-    }
   }
 
   async #startP2p(p2p: Lung): Promise<void> {

@@ -253,14 +253,17 @@ function parseRecoveryFile(stateDir: string): RecoveryPlan | null {
 }
 
 /**
- * Returns the functions that read and write the file with the members' addresses, for runtime/known-addresses.ts. A
- * write replaces the file atomically. It is asynchronous, so that a slow disk does not block the node.
+ * Returns the functions that read and write a file whose loss loses no data, such as that with the members' addresses.
+ * A write replaces the file atomically. It is asynchronous, so that a slow disk does not block the node.
  */
-export function createAddressFileAccessor(stateDir: string): {
+export function createHintFileAccessor(
+  stateDir: string,
+  fileName: 'addresses.json' | 'confirmed',
+): {
   read(): string;
   write(text: string): Promise<void>;
 } {
-  const file = join(stateDir, 'addresses.json');
+  const file = join(stateDir, fileName);
   return {
     read: () => readFileSync(file, 'utf8'),
     write: async (text) => {

@@ -52,7 +52,7 @@ async function stream(author: string, receiver: string) {
   const before = await counters();
   let writes = 0;
   for (; performance.now() < startedAt + WRITING_MS; writes += 1)
-    await talk(keyUrl(author, `k${(keys += 1)}`), 'PUT', { value: 1 });
+    await talk(`${keyUrl(author, `k${(keys += 1)}`)}?w=1`, 'PUT', { value: 1 });
   const after = await counters();
   if (after.exchanges > before.exchanges || after.gossip === before.gossip) return null;
   return { commits: after.commits - before.commits, writes, ms: performance.now() - startedAt };

@@ -46,9 +46,8 @@ describe('a node that was killed soon after it had met others', () => {
     const { absent, needed_majority } = await membersOf(url);
     expect(needed_majority).toBe(2);
     expect(absent).toHaveLength(2);
-    for (const { last_heard_at, counts_until } of absent) {
+    for (const { last_heard_at } of absent) {
       expect(Date.now() - (last_heard_at ?? 0)).toBeLessThan(120_000);
-      expect(counts_until).toBeGreaterThan(Date.now() + 6 * 86_400_000);
     }
   }, 90_000);
 });

@@ -42,7 +42,8 @@ describe('the state directory of 1.0', () => {
   it('gives its root and values, and its commit log continues', async () => {
     const url = await serve(stateDirectory());
     await expectState(url, STATE.root);
-    expect((await talk(keyUrl(url, 'counter'), 'PUT', { value: 71 })).status).toBe(200);
+    // The other members of the fixture's cluster do not run.
+    expect((await talk(keyUrl(url, 'counter'), 'PUT', { value: 71 })).status).toBe(202);
     expect((await talk(`${url}/api/lattice/log?from=3&size=70`)).body).toMatchObject(STATE.log);
   });
 

@@ -18,7 +18,7 @@ import * as gossip from '../../node/protocol/gossip/batch.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import { createAuditEndEntry } from '../../node/protocol/members/audit-end.ts';
 import { createCertificateEntry } from '../../node/protocol/members/certificate.ts';
-import { createShutdownEntry } from '../../node/protocol/members/shutdown.ts';
+import { createDepartureEntry } from '../../node/protocol/members/departure.ts';
 import { createSuspectsEntry } from '../../node/protocol/members/suspects.ts';
 import { Zones } from '../../node/protocol/members/zones.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
@@ -129,7 +129,10 @@ it('derives the same keys', () => {
 it('writes the same reserved entries', () => {
   const entries = [
     ...(['admit', 'revoke', 'forget'] as const).map((word) => createCertificateEntry(ada.id, bob.id, word)),
-    ...(['leaving', 'stopped', 'left'] as const).map((notice) => createShutdownEntry(ada.id, notice)),
+    createDepartureEntry(ada.id, 'leaving'),
+    // Stores may still hold this notice of a clean stop, which means nothing for the member list.
+    { ...createDepartureEntry(ada.id, null), value: '{"version":1,"returns":true}' },
+    createDepartureEntry(ada.id, 'left'),
     ...new Zones(
       { self: ada.id, replica: { getLiveRecords: () => [] }, onZoneChanged: () => undefined },
       'lisbon',

@@ -16,6 +16,7 @@ import type {
 } from '../../node/ports.ts';
 import type {
   AckRequirement,
+  AckShortfall,
   Precondition,
   RecordSummary,
   WriteEntry,
@@ -36,6 +37,8 @@ export class FakeLattice implements LatticeApi {
   failure: Error | null = null;
   /** thrown by everything except writes when set, as a bug would be */
   broken: Error | null = null;
+  /** why the next writes are stored without a majority, when set */
+  shortfall: AckShortfall | null = null;
   /** the outcome of the next writes when set; nothing is written then */
   outcome: Extract<WriteOutcome, { ok: false }> | null = null;
   /** the acknowledgements that the writes so far asked for */
@@ -95,7 +98,13 @@ export class FakeLattice implements LatticeApi {
       return { key, version, dot, created, replaced: summaries.length > 1 ? summaries : [] };
     });
     for (const wake of this.#wakers) wake();
-    return { ok: true, written, root: this.root(), acks: 1 };
+    return {
+      ok: true,
+      written,
+      root: this.root(),
+      acks: 1,
+      ...(this.shortfall && { shortfall: this.shortfall }),
+    };
   }
 
   async read(key: string): Promise<ReadEntry | null> {
@@ -253,8 +262,9 @@ export class FakeLattice implements LatticeApi {
         countedIds: ['12D3KooWAway' as NodeId],
         majority: 2,
         zones: [],
-        absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, lastSeenAtMs: 1, countsUntilMs: 2 }],
+        absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, lastSeenAtMs: 1 }],
       },
+      unconfirmedWrites: 2,
       localHealth: 1,
       conditions: this.listConditions(),
     };

@@ -131,9 +131,8 @@ export class SimulatedClient implements NodeClient {
     const readEntries = (range: Range): Promise<FullEntry[]> =>
       this.#read((state) => listEntries(state, range));
     const writeEntry = async (entry: WriteEntry, options?: PutOptions) => {
-      const result = await this.#write([entry], options);
-      const version = result.entries[0]?.version ?? '';
-      return { key: entry.key, version, acks: result.acks, merkle_root: result.merkle_root };
+      const { entries, ...result } = await this.#write([entry], options);
+      return { key: entry.key, version: entries[0]?.version ?? '', ...result };
     };
 
     return {
@@ -242,7 +241,7 @@ export class SimulatedClient implements NodeClient {
 
     if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, NO_RESPONSE_STATUS);
     // Until its initial sync has ended, the node does not know how many members there are to wait for.
-    if (requiredAcks !== null && this.#host.core.initialSync !== 'done')
+    if (options.w !== undefined && this.#host.core.initialSync !== 'done')
       throw new LatticeError('catching up', SERVICE_UNAVAILABLE_STATUS);
 
     const pendingOutcome = this.#sendRequest<WriteOutcome>((respond) => {
@@ -263,8 +262,11 @@ export class SimulatedClient implements NodeClient {
       throw error;
     });
 
-    if (outcome.ok)
-      return { entries: outcome.written, acks: outcome.acks, merkle_root: this.#host.core.state.getRoot() };
+    if (outcome.ok) {
+      const { written, acks, shortfall } = outcome;
+      const root = this.#host.core.state.getRoot();
+      return { entries: written, acks, confirmed: shortfall === undefined, merkle_root: root };
+    }
 
     const status = STATUS_BY_REFUSAL_REASON[outcome.reason] ?? SERVICE_UNAVAILABLE_STATUS;
     // The reason `acks` means that this node has stored the write, but too few other nodes have acknowledged it.
@@ -305,14 +307,10 @@ export class SimulatedClient implements NodeClient {
   }
 }
 
-/**
- * Converts the option `w`, which is the number of members that must store a write, to the protocol core's format.
- *
- * @returns Null if the write does not wait for other members.
- */
-function toRequiredAcks({ w, timeoutMs = REQUEST_TIMEOUT_MS }: PutOptions): AckRequirement | null {
-  const waitsForMembers = w === 'majority' || w === 'all' || typeof w === 'number';
-  return waitsForMembers ? { need: w, timeoutMs } : null;
+/** Converts the option `w`, which is the number of members that must store a write, to the protocol core's format. */
+function toRequiredAcks({ w, timeoutMs = REQUEST_TIMEOUT_MS }: PutOptions): AckRequirement {
+  const isMemberCount = w === 'majority' || w === 'all' || typeof w === 'number';
+  return isMemberCount ? { need: w, timeoutMs } : { need: 'majority', timeoutMs, acceptsFewer: true };
 }
 
 /** Converts the options of a conditional write to the protocol core's format. Returns null if there is no condition. */

@@ -1,7 +1,7 @@
-# Nodes come back with an old disk, or with an empty one. The driver writes with w=majority just before each wipe.
+# Nodes come back with an old disk, or with an empty one. A client writes to a node just before its disk is wiped.
 name: lost-disk
 hypothesis: >-
-  restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data
+  restores a node from an old copy, and wipes two: confirmed writes survive, and newcomers wait for the data
 setup: bank
 limits: small
 steps:

@@ -1,4 +1,4 @@
-# Pages hold a few records, and a stopped member no longer counts after two seconds. A silent one must go on counting.
+# Pages and queues hold only a few records.
 name: small-limits
 hypothesis: 'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost'
 setup: bank

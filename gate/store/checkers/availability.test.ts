@@ -50,6 +50,17 @@ describe('availability', () => {
     expect(textsOf(story)).toEqual([]);
   });
 
+  it('demands a majority for the writes, unless a fault does more than cut P2P', () => {
+    const story = answering('simulated');
+    for (let at = 6_000; at <= 12_000; at += 500)
+      story.write('b', at, KEY, at, {}, { type: 'ok', acks: 1, confirmed: false });
+    const cut = { kind: 'partition', grudges: { b: ['a', 'c'] }, how: 'drop' } as const;
+    story.fault({ ...cut, ports: ['p2p'] }, 5_000, 12_000);
+    expect(textsOf(story)).toEqual([`b got no majority for its writes for 6005 ms${ADVICE}`]);
+    story.fault(cut, 5_000, 12_000);
+    expect(textsOf(story)).toEqual([]);
+  });
+
   it.each([
     ['wipe', []],
     ['kill', [`b completed no write successfully for 3005 ms${ADVICE}`]],

@@ -1,15 +1,16 @@
 /**
- * Checks that a running node serves reads and writes, even when it is cut off from all other nodes.
+ * Checks that a running node serves reads and writes, even when it is cut off from all other nodes. Without a fault, or
+ * if only P2P is cut, the node must also confirm the writes, and not merely accept them with status 202.
  *
  * For each node, the checker finds the gaps in which no call succeeded. It considers only the calls for keys that are
- * written once (../unique-facts.ts), and ignores writes that wait for other nodes. Error responses have a tighter time
+ * written once (../unique-facts.ts), and ignores writes with the option `w`. Error responses have a tighter time
  * limit than missing responses, because an overloaded machine cannot explain them.
  *
  * A node is excused while a fault has stopped it, slowed it down or filled its disk. A node that has lost its store is
  * also excused while it cannot reach the nodes that would refill the store.
  */
 import { CallTracker, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
+import type { Call, Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { listExcusingFaults, FaultWindows, findRefillDelays } from '../../fault-windows.ts';
 import { BUDGETS_MS, computeBudgetLimitMs } from '../../budgets.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
@@ -28,7 +29,7 @@ const MAX_REFUSAL_MS = 500;
 /** A gap of at most this length that ends with a success is normal latency, and is not stored. */
 const MAX_IGNORED_GAP_MS = 100;
 
-type OperationKind = 'reads' | 'writes';
+type OperationKind = 'reads' | 'writes' | 'confirmations';
 
 /** An interval in which a client sent requests of one kind to a node without success. */
 interface Gap {
@@ -73,21 +74,30 @@ class AvailabilityCheck implements CheckerState {
     const waitsForOtherNodes = STORE_CALLS.write.is(call) && call.input.w !== undefined;
     if (waitsForOtherNodes || !call.input.key.startsWith(FACT_PREFIX)) return;
 
-    const { node, invokedAt } = call;
-    const kind = STORE_CALLS.read.is(call) ? 'reads' : 'writes';
-    const gapKey = `${kind} ${node}`;
-    // Every call extends the open gap, or else forms a gap of its own from its invocation to its completion.
-    const gapStart = this.#openGaps.get(gapKey)?.from ?? invokedAt;
-    const gap: Gap = { kind, symptom: 'no', node, from: gapStart, to: op.time };
+    const isSuccess = call.outcome === 'ok';
+    if (STORE_CALLS.read.is(call)) {
+      this.#addCall('reads', call, isSuccess);
+    } else {
+      this.#addCall('writes', call, isSuccess);
+      if (call.outcome === 'ok') this.#addCall('confirmations', call, call.output.confirmed !== false);
+    }
 
     // A client retries a call after a 5xx error. `refused` holds the times of the first and the last such error.
     const refusalInterval = call.output?.refused;
     if (refusalInterval !== undefined) {
       const [from, to] = refusalInterval;
-      this.#closedGaps.push({ ...gap, symptom: 'refused', from, to });
+      const kind = STORE_CALLS.read.is(call) ? 'reads' : 'writes';
+      this.#closedGaps.push({ kind, symptom: 'refused', node: call.node, from, to });
     }
+  }
 
-    if (call.outcome !== 'ok') {
+  #addCall(kind: OperationKind, { node, invokedAt, endedAt }: Call, isSuccess: boolean): void {
+    const gapKey = `${kind} ${node}`;
+    // Every call extends the open gap, or else forms a gap of its own from its invocation to its completion.
+    const gapStart = this.#openGaps.get(gapKey)?.from ?? invokedAt;
+    const gap: Gap = { kind, symptom: 'no', node, from: gapStart, to: endedAt };
+
+    if (!isSuccess) {
       this.#openGaps.set(gapKey, gap);
       return;
     }
@@ -95,7 +105,7 @@ class AvailabilityCheck implements CheckerState {
     this.#openGaps.delete(gapKey);
     if (gap.to - gap.from > MAX_IGNORED_GAP_MS) this.#closedGaps.push(gap);
     if (kind === 'writes') this.#nodesWithoutSuccessfulWrite.delete(node);
-    else this.#hasSuccessfulRead = true;
+    if (kind === 'reads') this.#hasSuccessfulRead = true;
   }
 
   evaluate(): Finding {
@@ -103,7 +113,7 @@ class AvailabilityCheck implements CheckerState {
     const allGaps = [...this.#closedGaps, ...this.#openGaps.values()];
     const unexcusedGaps = allGaps.flatMap((gap) => this.#removeExcusedTime(gap, responseLimitMs));
 
-    const longestGapMs = { reads: 0, writes: 0 };
+    const longestGapMs = { reads: 0, writes: 0, confirmations: 0 };
     const violations: Violation[] = [];
     for (const gap of unexcusedGaps) {
       const { kind, symptom, node, from, to } = gap;
@@ -146,10 +156,11 @@ class AvailabilityCheck implements CheckerState {
    */
   #removeExcusedTime(gap: Gap, catchUpMs: number): readonly Gap[] {
     const windows = this.#faultWindows.all;
-    const excusedIntervals = [
-      ...listExcusingFaults(windows, gap.node, gap.kind),
-      ...findRefillDelays(windows, gap.node),
-    ];
+    const excusingFaults =
+      gap.kind === 'confirmations'
+        ? windows.filter(({ spec }) => spec.ports?.join() !== 'p2p')
+        : listExcusingFaults(windows, gap.node, gap.kind);
+    const excusedIntervals = [...excusingFaults, ...findRefillDelays(windows, gap.node)];
 
     let remainingParts = [gap];
     for (const { begunAt, goneAt } of excusedIntervals) {
@@ -167,6 +178,8 @@ function subtractInterval(gap: Gap, intervalStart: number, intervalEnd: number):
 }
 
 function describeGap({ symptom, kind, node }: Gap): string {
+  if (kind === 'confirmations') return `${node} got no majority for its writes`;
+
   const request = kind === 'reads' ? 'read' : 'write';
   return symptom === 'no'
     ? `${node} completed no ${request} successfully`

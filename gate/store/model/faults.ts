@@ -9,17 +9,9 @@
 import { dropsPacketsFrom } from 'aethel-chaos/plugin';
 import { cutsLink, listExcusingFaults, mayAnyNodeHaveRestarted } from '../../fault-windows.ts';
 import type { FaultWindow } from '../../fault-windows.ts';
+import { getPromisedCopies } from '../writes.ts';
 import type { KeyWrite } from '../writes.ts';
 
-/**
- * For how long the other nodes continue to count an offline node as a member (see docs/how-to/members.md). `stoppedMs`
- * applies after a clean stop with SIGTERM, and `absenceMs` to a node that no longer responds.
- */
-export type MembershipTimeouts = Readonly<Record<'stoppedMs' | 'absenceMs', number>>;
-const DEFAULT_MEMBERSHIP_TIMEOUTS: MembershipTimeouts = { stoppedMs: 30_000, absenceMs: Infinity };
-
-/** After an offline node has returned, the other nodes may need this long to notice it and count it again. */
-const REJOIN_DELAY_MS = 15_000;
 /**
  * The lab declares a recovery as soon as a new member accepts writes. The other nodes may admit that member up to this
  * much later.
@@ -46,7 +38,6 @@ export class FaultModel {
   readonly #recoveries: readonly Recovery[];
   /** The faults that destroyed the state of a node, such as a wiped disk or the restore of an old backup. */
   readonly #stateLosses: readonly FaultWindow[];
-  readonly #membershipTimeouts: MembershipTimeouts;
   readonly #clockFaults: readonly FaultWindow[];
   /**
    * When the last total loss began, or -Infinity if there was none. In a total loss, all nodes lose their state before
@@ -54,13 +45,7 @@ export class FaultModel {
    */
   readonly #lastTotalLossAt: number;
 
-  constructor(
-    nodes: readonly string[],
-    windows: readonly FaultWindow[],
-    recoveries: readonly Recovery[],
-    membershipTimeouts = DEFAULT_MEMBERSHIP_TIMEOUTS,
-  ) {
-    this.#membershipTimeouts = membershipTimeouts;
+  constructor(nodes: readonly string[], windows: readonly FaultWindow[], recoveries: readonly Recovery[]) {
     this.#nodes = nodes;
     this.#windows = windows.toSorted((a, b) => a.begunAt - b.begunAt);
     this.#recoveries = recoveries;
@@ -87,8 +72,7 @@ export class FaultModel {
   }
 
   /**
-   * Returns whether faults may have destroyed all the guaranteed copies of a write. The write's option `w` states how
-   * many nodes must store it before it is acknowledged.
+   * Returns whether faults may have destroyed all the guaranteed copies of a write.
    */
   mayHaveLostAllCopies(write: KeyWrite): boolean {
     const safeAt = this.#computeSafeTime(write.endedAt);
@@ -172,31 +156,19 @@ export class FaultModel {
   }
 
   /**
-   * Returns the minimum number of nodes that must have stored the write, according to its option `w`. The values
-   * `majority` and `all` refer to the nodes that count as members at that time, and faults can reduce their number.
+   * Returns the minimum number of nodes that must have stored the write, according to its response.
+   * A stopped or unreachable node remains a member, however long it is gone.
    */
   computeRequiredCopies(write: KeyWrite): number {
     const { invokedAt, endedAt } = write;
-    const requiredAcks = write.call.w ?? 1;
+    const requiredAcks = getPromisedCopies(write) ?? 1;
     if (typeof requiredAcks === 'number') return requiredAcks;
-
-    // After `absenceMs`, nodes stop counting the members that they cannot reach, so each may count only itself.
-    const { stoppedMs, absenceMs } = this.#membershipTimeouts;
-    const recentFaults = filterOverlapping(this.#windows, invokedAt - REJOIN_DELAY_MS, endedAt);
-    if (recentFaults.some((fault) => hasLasted(fault, absenceMs, endedAt))) return 1;
-
-    // A node that has been stopped for long does not count until the other nodes notice its return.
-    const longStops = this.#windows.filter(
-      (fault) => isCleanStop(fault.spec) && hasLasted(fault, stoppedMs, endedAt),
-    );
-    const recentLongStops = longStops.filter(({ goneAt }) => goneAt + REJOIN_DELAY_MS >= invokedAt);
-    const stoppedNodes = new Set(recentLongStops.flatMap(({ nodes }) => nodes));
 
     // A node that has lost its state returns as a new member, which may not count until the next recovery.
     const lastRecoveryAt = this.findLastRecoveryTime(invokedAt - ADMISSION_DELAY_MS);
     const stateLossCount = this.#countNodesWithStateLoss(lastRecoveryAt, endedAt);
 
-    const memberCount = Math.max(1, this.#nodes.length - stateLossCount - stoppedNodes.size);
+    const memberCount = Math.max(1, this.#nodes.length - stateLossCount);
     return requiredAcks === 'all' ? memberCount : Math.floor(memberCount / 2) + 1;
   }
 
@@ -255,17 +227,6 @@ export class FaultModel {
     const losses = filterOverlapping(this.#stateLosses, from, to);
     return new Set(losses.flatMap(({ nodes }) => nodes)).size;
   }
-}
-
-/** Returns whether the fault shuts its nodes down cleanly, with SIGTERM. */
-function isCleanStop(spec: FaultWindow['spec']): boolean {
-  if (spec.kind === 'restart') return spec['how'] === 'sigterm';
-  return ['stop', 'scale', 'upgrade', 'p2p-port-taken'].includes(spec.kind);
-}
-
-/** Returns whether the fault had been active for at least `durationMs` by the given time. */
-function hasLasted({ begunAt, goneAt }: FaultWindow, durationMs: number, time: number): boolean {
-  return begunAt + durationMs <= Math.min(time, goneAt);
 }
 
 /** Returns whether the fault is a partition that drops the sender's packets to the receiver on both transports. */

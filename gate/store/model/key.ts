@@ -21,6 +21,7 @@
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/model
  */
+import { getPromisedCopies } from '../writes.ts';
 import type { KeyWrite } from '../writes.ts';
 import type { FaultModel } from './faults.ts';
 
@@ -45,8 +46,7 @@ export interface KeyRead extends CallInterval {
 export interface WriteEvidence extends CallInterval {
   readonly write: KeyWrite;
   /**
-   * True if the only evidence is that the write succeeded with the option `w`, which requires acknowledgements from
-   * other nodes.
+   * True if the only evidence is that the write's response has promised copies on other nodes.
    */
   readonly isImpliedByAcks?: true;
 }
@@ -335,7 +335,7 @@ export class KeyModel {
   /** Lists the evidence from successful writes that have waited for acknowledgements from other nodes. */
   #listAckEvidence(): readonly WriteEvidence[] {
     const replicatedWrites = this.writes.filter(
-      ({ outcome, call }) => outcome === 'ok' && call.w !== undefined,
+      (write) => write.outcome === 'ok' && getPromisedCopies(write) !== null,
     );
     return replicatedWrites.map((write): WriteEvidence => ({ ...toEvidence(write), isImpliedByAcks: true }));
   }

@@ -205,11 +205,33 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   ],
   [
     'write-acks',
-    'with small limits, a node that is cut off accepts w=majority',
+    'a node that is cut off confirms a write without w',
     (s) => {
-      small(s, 60_000);
       cutOff(s);
-      return s.write('a', 1_500, 'x', 2, { w: 'majority' });
+      return s.write('a', 1_500, 'x', 2, {}, { type: 'ok', acks: 2, confirmed: true });
+    },
+  ],
+  [
+    'write-acks',
+    'a write without w is confirmed with one copy',
+    (s) => s.write('a', 100, 'x', 2, {}, { type: 'ok', acks: 1, confirmed: true }),
+  ],
+  [
+    'write-acks',
+    'a confirmed write without w is lost with the disk of its node',
+    (s) => {
+      s.write('a', 100, 'x', 2, {}, { type: 'ok', acks: 2, confirmed: true });
+      hit(s, 'wipe', 'a');
+      recover(s, 2_100);
+      return s.finish(END, { k: ['1'] });
+    },
+  ],
+  [
+    'write-acks',
+    'w=all does not wait for a member that was stopped long ago',
+    (s) => {
+      stopped(s, 400_000);
+      return s.write('a', 320_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
     },
   ],
   [
@@ -581,26 +603,12 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
     },
   ],
   [
-    'w=all does not wait for a member that was stopped 30 s ago',
+    'an unconfirmed write of a node that is cut off is lost with its disk',
     (s) => {
-      stopped(s, 40_000);
-      return s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
-    },
-  ],
-  [
-    'with small limits, w=all does not wait for a member that was stopped 2 s ago',
-    (s) => {
-      small(s, 60_000);
-      stopped(s, 40_000);
-      return s.write('a', 3_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
-    },
-  ],
-  [
-    'a node accepts w=majority in a cut that has outlasted the absence time',
-    (s) => {
-      small(s, 400);
       cutOff(s);
-      return s.write('a', 1_500, 'x', 2, { w: 'majority' });
+      s.write('a', 1_200, 'x', 2, {}, { type: 'ok', acks: 1, confirmed: false });
+      hit(s, 'wipe', 'a', 1_500);
+      return s.finish(END, {});
     },
   ],
   [
@@ -616,14 +624,6 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
     (s) => {
       s.write('a', 100, 'k', 2, { expects: '1' }, refusal(412));
       return s.write('a', 101, 'k', 3, { expects: '1' });
-    },
-  ],
-  [
-    'a member lacks a write with w=all from its long absence',
-    (s) => {
-      stopped(s, 40_000);
-      s.write('a', 35_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
-      return s.read('b', 40_100, 'x', []);
     },
   ],
   [
@@ -692,10 +692,6 @@ function hit(
   at = 1_000,
 ): void {
   story.fault({ kind, nodes: [node] }, at, at + 1_000, [node]);
-}
-
-function small(story: Story, absenceMs: number): void {
-  story.lines.push({ ...LATTICE_EVENTS.limits.createOp({ stoppedMs: 1_000, absenceMs }), time: 0 });
 }
 
 function recover(story: Story, healedAt: number): void {

@@ -21,9 +21,9 @@ export const PROPERTIES = {
   },
   'write-acks': {
     claim:
-      'a write that requires several copies (w=) is acknowledged only when that many members have stored it',
+      'a write is confirmed only when a majority of the members, or as many as w= demands, have stored it',
     promises: ['P1'],
-    requiredSituations: ['majority', 'all'],
+    requiredSituations: ['default', 'majority', 'all'],
   },
   deletes: { claim: 'a deleted value stays deleted', promises: ['P1'], requiredSituations: ['delete'] },
   'conflicts-surfaced': {
@@ -79,6 +79,7 @@ export type CoverageSituation = keyof typeof SITUATIONS;
 export const SITUATIONS = {
   write: 'an acknowledged write that no fault was allowed to lose',
   delete: 'an acknowledged delete that no fault was allowed to lose',
+  default: 'a confirmed write without w=',
   majority: 'a write with w=majority',
   all: 'a write with w=all',
   conflict: 'a pair of concurrent writes to one key',

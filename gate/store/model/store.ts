@@ -24,11 +24,11 @@ import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugi
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { FaultWindows } from '../../fault-windows.ts';
-import { listKeyWrites } from '../writes.ts';
+import { getPromisedCopies, listKeyWrites } from '../writes.ts';
 import type { KeyWrite } from '../writes.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
 import { FaultModel } from './faults.ts';
-import type { MembershipTimeouts, Recovery } from './faults.ts';
+import type { Recovery } from './faults.ts';
 import { hasTtl, isAppliedExactlyOnce, KeyModel, mayHaveExpired } from './key.ts';
 import type { ReadAnomaly, KeyRead } from './key.ts';
 import type { StoreProperty, CoverageSituation } from './properties.ts';
@@ -77,8 +77,6 @@ export class StoreModel {
   readonly #finalValuesByKey = new Map<string, readonly string[]>();
   /** This is null until the calls have been checked. */
   #faults: FaultModel | null = null;
-  /** This is undefined if the nodes run with their default timeouts. */
-  #membershipTimeouts: MembershipTimeouts | undefined;
 
   constructor(nodes: readonly string[]) {
     this.#nodes = nodes;
@@ -92,9 +90,7 @@ export class StoreModel {
     this.#addWrites(listKeyWrites(endedCall));
     if (endedCall !== null) this.#addReadingCall(endedCall);
 
-    // `is` tests whether the entry is an event of that type. `limits` reports the nodes' timeouts, and `mark` reports
-    // that the run has reached a new phase.
-    if (LATTICE_EVENTS.limits.is(op)) this.#membershipTimeouts = op.value;
+    // `is` tests whether the entry is an event of that type. `mark` reports a new phase of the run.
     if (LAB_EVENTS.mark.is(op)) {
       if (op.value === 'healed') this.#lastHealedAt = op.time;
       if (op.value === 'recovered')
@@ -116,12 +112,7 @@ export class StoreModel {
    */
   checkCallsOnce(): FaultModel {
     if (this.#faults !== null) return this.#faults;
-    const faults = new FaultModel(
-      this.#nodes,
-      this.#faultWindows.all,
-      this.#recoveries,
-      this.#membershipTimeouts,
-    );
+    const faults = new FaultModel(this.#nodes, this.#faultWindows.all, this.#recoveries);
     this.#faults = faults;
 
     // Writes that have never ended may have taken effect too.
@@ -354,8 +345,8 @@ export class StoreModel {
     const keyState = new KeyStateAtWrite(write, keyModel, faults);
 
     if (outcome === 'ok') {
-      // The option `w` says how many nodes must have stored the write before the response.
-      if (call.w !== undefined) this.#checkAcks(write, call.w, faults);
+      const promisedCopies = getPromisedCopies(write);
+      if (promisedCopies !== null) this.#checkAcks(write, promisedCopies, faults);
       this.#checkAcceptedWrite(write, keyState);
     } else if (call.status === HTTP_NOT_FOUND && outcome === 'fail') {
       // The node has refused a delete because the key has no value. For a batch, it is unknown which key that was.
@@ -386,16 +377,17 @@ export class StoreModel {
     if (keyState.hasConcurrentWrite()) this.#countSituation('conflict');
   }
 
-  /** Checks that enough nodes can have stored the write to satisfy its option `w`. */
+  /** Checks that enough nodes can have stored the write to keep the promise of its response. */
   #checkAcks(write: KeyWrite, requiredAcks: AckRequirement, faults: FaultModel): void {
     const { key, node, call, invokedAt, endedAt } = write;
     const reportedAcks = call.acks ?? 0;
     const maxCopies = Math.min(reportedAcks, faults.computeReachableNodes(write, endedAt).size);
-    if (typeof requiredAcks === 'string') this.#countSituation(requiredAcks);
+    if (call.w === undefined) this.#countSituation('default');
+    else if (typeof requiredAcks === 'string') this.#countSituation(requiredAcks);
 
     if (maxCopies < faults.computeRequiredCopies(write)) {
       const description =
-        `${node} acknowledged a write of the key ${key} too early: the client required copies on ` +
+        `${node} acknowledged a write of the key ${key} too early: the response promised as many copies as ` +
         `w=${requiredAcks}, but at most ${maxCopies} nodes can have stored the write by then`;
       this.#addViolation('write-acks', description, { node, at: invokedAt });
     }

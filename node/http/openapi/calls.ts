@@ -183,7 +183,7 @@ export const CALLS: readonly ApiCall[] = [
       'A batch is not a transaction: other nodes may show part of the batch until the rest arrives.',
     query: WriteQuery,
     body: schemas.BatchRequest,
-    responses: { 200: schemas.BatchResponse },
+    responses: { 200: schemas.BatchResponse, 202: schemas.UnconfirmedBatchResponse },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, 'invalid-key', 'not-found'],
   },
   {
@@ -207,12 +207,16 @@ export const CALLS: readonly ApiCall[] = [
     tag: 'Keys',
     summary: 'Write a key',
     description:
-      'The status is 201 for a new key and 200 for a replaced value. The node responds when the write is on ' +
-      'its own disk and, with `w`, on the disks of other members too. The write replaces all concurrent ' +
-      'values (siblings) that this node knows.',
+      'The status is 201 for a new key and 200 for a replaced value. Both mean that a majority of the members ' +
+      'have the write on disk, or as many as `w` demands. The status is 202 if the node has stored the write, but ' +
+      'reaches no majority. The write replaces all concurrent values (siblings) that this node knows.',
     query: WriteQuery,
     body: schemas.PutRequest,
-    responses: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    responses: {
+      200: schemas.WriteResponse,
+      201: schemas.WriteResponse,
+      202: schemas.UnconfirmedWriteResponse,
+    },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS],
     conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
@@ -224,7 +228,7 @@ export const CALLS: readonly ApiCall[] = [
     summary: 'Delete a key',
     description: 'A delete is replicated like a write. If the key has no value, the status is 404.',
     query: WriteQuery,
-    responses: { 200: schemas.WriteResponse },
+    responses: { 200: schemas.WriteResponse, 202: schemas.UnconfirmedWriteResponse },
     problems: [...WRITE_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
@@ -252,7 +256,11 @@ export const CALLS: readonly ApiCall[] = [
       'write that was applied.',
     query: WriteQuery,
     body: schemas.EntryRequest,
-    responses: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    responses: {
+      200: schemas.WriteResponse,
+      201: schemas.WriteResponse,
+      202: schemas.UnconfirmedWriteResponse,
+    },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
@@ -268,7 +276,7 @@ export const CALLS: readonly ApiCall[] = [
       'deleted.',
     query: WriteQuery,
     body: schemas.DeletePrefixRequest,
-    responses: { 200: schemas.DeletePrefixResponse },
+    responses: { 200: schemas.DeletePrefixResponse, 202: schemas.UnconfirmedDeletePrefixResponse },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS],
   },
   {

@@ -21,7 +21,8 @@ const SAMPLE_WRITE_RESPONSE = {
   key: 'user/ada',
   version: SAMPLE_VERSION,
   merkle_root: SAMPLE_MERKLE_ROOT,
-  acks: 1,
+  acks: 3,
+  confirmed: true,
 };
 
 /** The sample bodies of one API call. */
@@ -65,7 +66,8 @@ export const EXAMPLES: Readonly<Record<string, CallExample>> = {
       ],
       count: 2,
       merkle_root: SAMPLE_MERKLE_ROOT,
-      acks: 1,
+      acks: 3,
+      confirmed: true,
     },
   },
   getKey: { response: { success: true, ...SAMPLE_ENTRY } },
@@ -79,7 +81,8 @@ export const EXAMPLES: Readonly<Record<string, CallExample>> = {
       entries: [],
       count: 0,
       merkle_root: SAMPLE_MERKLE_ROOT,
-      acks: 1,
+      acks: 3,
+      confirmed: true,
       next_after: null,
     },
   },

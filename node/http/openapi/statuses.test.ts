@@ -49,6 +49,12 @@ const present = (lattice: FakeLattice): void => {
 
 /** The statuses that every write can end with. */
 const WRITES: Readonly<Record<number, Way>> = {
+  202: {
+    given: (lattice) => {
+      present(lattice);
+      lattice.shortfall = { need: 2, reason: 'members' };
+    },
+  },
   401: { options: { apiToken: 'secret' } },
   422: { given: present, before: { query: '?w=1', headers: ONCE }, more: { headers: ONCE } },
   403: { more: { headers: { Origin: 'https://evil.example' } } },

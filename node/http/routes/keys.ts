@@ -66,6 +66,7 @@ import {
 import {
   parseAckDemand,
   formatAckFields,
+  getWriteStatus,
   assertValidWriteHeaders,
   LOCAL_CONDITION,
   performWrite,
@@ -364,9 +365,9 @@ class KeyWriter {
       const headers = buildSessionHeader(this.#context.api, request, outcome.written);
 
       const isDelete = entry.value === null;
-      if (isDelete) return { status: 200, text, headers };
+      if (isDelete) return { status: getWriteStatus(outcome, 200), text, headers };
 
-      const status = writtenEntry.created ? 201 : 200;
+      const status = getWriteStatus(outcome, writtenEntry.created ? 201 : 200);
       return { status, text, headers: { ETag: formatEtag(writtenEntry.version), ...headers } };
     });
   }
@@ -389,7 +390,8 @@ class KeyWriter {
     const text =
       `{"success":true,"entries":[${entriesJson}],"count":${written.length},` +
       `"merkle_root":"${root}",${formatAckFields(outcome)}${extraFields}}`;
-    return { status: 200, text, headers: buildSessionHeader(this.#context.api, request, written) };
+    const headers = buildSessionHeader(this.#context.api, request, written);
+    return { status: getWriteStatus(outcome, 200), text, headers };
   }
 }
 
@@ -522,14 +524,16 @@ function createVersionMismatchProblem(request: Request, version: string): HttpPr
 
 /** Returns the JSON body of the response to a successful write or delete of one key. */
 function formatSingleWriteResponse(
-  { key, version, replaced }: WriteEntryResult,
+  { key, version, created, replaced }: WriteEntryResult,
   outcome: Extract<WriteOutcomeWithRoot, { ok: true }>,
   isConditional: boolean,
 ): string {
   const mainFields = `"key":${JSON.stringify(key)},"version":"${version}","merkle_root":"${outcome.root}"`;
   const conditionField = isConditional ? `,"condition":"${LOCAL_CONDITION}"` : '';
+  // Unlike 200 and 201, the status 202 does not tell whether the key is new.
+  const createdField = outcome.shortfall === undefined ? '' : `,"created":${created}`;
   const replacedField = formatReplacedField(replaced);
-  return `{"success":true,${mainFields},${formatAckFields(outcome)}${conditionField}${replacedField}}`;
+  return `{"success":true,${mainFields},${formatAckFields(outcome)}${createdField}${conditionField}${replacedField}}`;
 }
 
 /** Returns the JSON text of one element of `entries` in the response to a batch. */

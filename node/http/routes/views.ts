@@ -66,6 +66,7 @@ export function toStatusResponse(
       ...otherFields,
       blocks_readiness: blocksReadiness,
     })),
+    unconfirmed_writes: status.unconfirmedWrites,
     members: toMembersResponse(status.members, options),
   };
 }
@@ -169,7 +170,6 @@ function toMembersResponse(
     absent: listedAbsentMembers.map((member) => ({
       peer_id: member.id,
       last_heard_at: member.lastSeenAtMs,
-      counts_until: member.countsUntilMs,
     })),
   };
 }

@@ -2,12 +2,17 @@
  * Passes a validated write to the node, and turns each kind of failure into a problem (an error response as in RFC
  * 9457). The routes in keys.ts use this file for PUT, DELETE and batches.
  *
- * A client can demand that a write is acknowledged by several members (nodes of the cluster) or in several zones (sites
- * or racks that may fail as a whole). This file also parses that demand.
+ * By default, a write waits for a majority of the members, and gets status 202 if it reaches none. A client can demand
+ * another number of members or zones, and then gets a problem if too few respond. This file also parses that demand.
  */
 import type { IncomingMessage } from 'node:http';
 import type { WriteOutcomeWithRoot } from '../../ports.ts';
-import type { AckRequirement, Precondition, WriteEntry } from '../../protocol/inputs-effects.ts';
+import type {
+  AckRequirement,
+  AckShortfall,
+  Precondition,
+  WriteEntry,
+} from '../../protocol/inputs-effects.ts';
 import { isContactRequired, buildSessionHeader, parseSessionHeader } from './consistency.ts';
 import { parseIdempotencyKey } from './idempotency-cache.ts';
 import { getWeakTagHint } from '../request/etags.ts';
@@ -31,6 +36,17 @@ export const LOCAL_CONDITION = 'local';
 /** The prefix with which the query parameter `w` counts zones instead of members, as in `w=zones:2`. */
 const ZONES_PREFIX = 'zones:';
 
+// mutation point: default-quorum
+const DEFAULT_QUORUM = { need: 'majority', acceptsFewer: true } as const;
+const STATUS_ACCEPTED = 202;
+
+/** Explains in a response with status 202 why too few members have the write. */
+const SHORTFALL_EXPLANATIONS: Readonly<Record<AckShortfall['reason'], string>> = {
+  members: 'Too few members are reachable, or able to store it',
+  timeout: 'Too few members have responded in time',
+  'catching-up': 'This node is still catching up with the cluster',
+};
+
 /** Error messages quote at most this many characters of a key or of the reason for a refusal. */
 const MAX_QUOTED_KEY_LENGTH = 80;
 const MAX_QUOTED_DETAIL_LENGTH = 300;
@@ -48,7 +64,7 @@ const STORAGE_LIMIT_DESCRIPTIONS = {
  * Parses the query parameters of a write. `w` is the number of members or zones that must store the write, `timeout_ms`
  * limits the wait for them, and `signatures=1` requests their signed acknowledgements.
  *
- * @returns Null if this node alone must store the write (`w=1`, the default) and no signatures are requested.
+ * @returns Null if this node alone must store the write (`w=1`) and no signatures are requested.
  * @throws HttpProblem if the query is invalid, or if the client may not see the signatures.
  */
 export function parseAckDemand(
@@ -56,7 +72,7 @@ export function parseAckDemand(
   request: IncomingMessage,
 ): AckRequirement | null {
   const query = parseQuery(request, WriteQuery);
-  const quorum = query.w ?? '1';
+  const quorum = query.w === undefined ? DEFAULT_QUORUM : parseQuorum(query.w);
   const timeoutMs = query.timeout_ms === undefined ? DEFAULT_ACK_TIMEOUT_MS : Number(query.timeout_ms);
 
   if (query.signatures === '1') {
@@ -64,11 +80,11 @@ export function parseAckDemand(
     // key and the value, so this client could use it to confirm a guess of them. The client must therefore be allowed
     // to read all keys.
     assertCanReadAllKeys(request);
-    return { ...parseQuorum(quorum), timeoutMs, withSignatures: true };
+    return { ...quorum, timeoutMs, withSignatures: true };
   }
 
-  if (quorum === '1') return null;
-  return { ...parseQuorum(quorum), timeoutMs };
+  if (query.w === '1') return null;
+  return { ...quorum, timeoutMs };
 }
 
 /** Throws an HttpProblem if a header of a write is malformed, so that the write is refused before its body is read. */
@@ -109,9 +125,17 @@ export async function performWrite(
   throw problem.copyWithHeaders(buildSessionHeader(api, request, entriesForSessionToken));
 }
 
-/** Returns the JSON field `acks` of a successful write, followed by the signed acknowledgements if there are any. */
-export function formatAckFields({ acks, acknowledgements }: SuccessfulWrite): string {
-  if (acknowledgements === undefined) return `"acks":${acks}`;
+/** Returns the status of a stored write, which is `confirmedStatus` only if enough members have the write. */
+export function getWriteStatus({ shortfall }: SuccessfulWrite, confirmedStatus: 200 | 201): number {
+  return shortfall === undefined ? confirmedStatus : STATUS_ACCEPTED;
+}
+
+/** Returns the JSON fields that state how many members have a stored write, and their signatures if there are any. */
+export function formatAckFields({ acks, shortfall, acknowledgements }: SuccessfulWrite): string {
+  const confirmationFields =
+    shortfall === undefined ? '"confirmed":true' : formatShortfallFields(acks, shortfall);
+  const countFields = `"acks":${acks},${confirmationFields}`;
+  if (acknowledgements === undefined) return countFields;
 
   const acknowledgementResponses = acknowledgements.map(({ records, signatures }) => ({
     versions: records,
@@ -120,7 +144,15 @@ export function formatAckFields({ acks, acknowledgements }: SuccessfulWrite): st
       signature: Buffer.from(signature).toString('base64'),
     })),
   }));
-  return `"acks":${acks},"acknowledgements":${JSON.stringify(acknowledgementResponses)}`;
+  return `${countFields},"acknowledgements":${JSON.stringify(acknowledgementResponses)}`;
+}
+
+function formatShortfallFields(ackCount: number, { need, reason }: AckShortfall): string {
+  const copies = ackCount === 1 ? 'only on this node' : `on only ${ackCount} members`;
+  const detail =
+    `The write is stored, but is confirmed ${copies}, and a majority is ${need}. ${SHORTFALL_EXPLANATIONS[reason]}. ` +
+    'The write continues to replicate, so do not repeat it. `aethel status` shows when a majority has it.';
+  return `"confirmed":false,"need":${need},"detail":${JSON.stringify(detail)}`;
 }
 
 /** Parses the query parameter `w`, which is a number of members, `majority`, `all`, or `zones:N`. */
@@ -193,8 +225,8 @@ function toWriteProblem(request: IncomingMessage, outcome: FailedWrite): HttpPro
     case 'recovering':
       return new HttpProblem(
         'recovering',
-        'Nothing was written: this node has lost records, and refuses conditional writes and quorum writes ' +
-          '(w=) until it has caught up with enough members. Use another node, or run `aethel doctor` to see ' +
+        'Nothing was written: this node has lost records, and refuses conditional writes and writes with ' +
+          'w= until it has caught up with enough members. Use another node, or run `aethel doctor` to see ' +
           'which members it is waiting for.',
         { extra: { accepted: false } },
       );

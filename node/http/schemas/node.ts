@@ -69,17 +69,10 @@ const PeerStatusResponse = z.object({
   merkle_root: Digest.nullable().describe('The root that the peer last reported. Null if unknown.'),
 });
 
-/**
- * A member that was seen earlier but is unreachable now. A member "counts" while it is included in the total from which
- * `w=majority` and `w=all` are computed.
- */
+/** A member that is unreachable now. It still counts towards majorities. */
 const AbsentMember = z.object({
   peer_id: PeerId,
   last_heard_at: EpochMs.nullable().describe('Milliseconds since the Unix epoch. Null if unknown.'),
-  counts_until: EpochMs.nullable().describe(
-    'When the member stops counting if it stays silent and this node keeps running (AETHEL_MEMBER_ABSENCE_MS). ' +
-      'Null if the member no longer counts.',
-  ),
 });
 
 /** A configured address at which the latest attempt to reach a member has failed. */
@@ -112,7 +105,7 @@ const MembersResponse = z
       .optional()
       .describe('Members on the list, this node and absent ones included. It is the same on all nodes.'),
     counted: z.number().int().positive().describe('Members that `w=all` waits for, this node included.'),
-    needed_majority: z.number().int().positive().describe('Members that `w=majority` waits for.'),
+    needed_majority: z.number().int().positive().describe('Members that a write waits for by default.'),
     zones: z
       .array(Zone)
       .optional()
@@ -224,6 +217,15 @@ export const StatusResponse = z.object({
       'Limit of `store_bytes`. Writes beyond the limit get status 507. Null if only the disk limits the size.',
     ),
   peers: z.array(PeerStatusResponse).describe('Every member that this node knows.'),
+  unconfirmed_writes: z
+    .number()
+    .int()
+    .nonnegative()
+    .optional()
+    .describe(
+      'Keys written or deleted at this node that are not yet known to be on a majority of the members. Keep the ' +
+        'node’s disk until this is 0.',
+    ),
   members: MembersResponse.optional(),
   local_health: z
     .number()

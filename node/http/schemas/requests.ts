@@ -156,7 +156,8 @@ export const WriteQuery = z.strictObject({
     .describe(
       'How many members must have the write on disk before the node responds, this node included: a count, ' +
         '`majority` or `all`. With `zones:N`, members in N zones must have it; a node without a zone responds with ' +
-        '400. Default: 1.',
+        '400. If they cannot, the status is 503 or 504. Without `w`, the node waits for a majority, and responds ' +
+        'with 202 if it gets none.',
     )
     .optional(),
   timeout_ms: z
@@ -167,9 +168,9 @@ export const WriteQuery = z.strictObject({
       `must be 1–${MAX_ACK_TIMEOUT_MS} milliseconds`,
     )
     .describe(
-      `Longest wait for the members of \`w\`, 1–${MAX_ACK_TIMEOUT_MS} milliseconds. Default: ` +
-        `${DEFAULT_ACK_TIMEOUT_MS}. After this time, the node responds with 504, and the write continues to ` +
-        'replicate.',
+      `Longest wait for the other members, 1–${MAX_ACK_TIMEOUT_MS} milliseconds. Default: ` +
+        `${DEFAULT_ACK_TIMEOUT_MS}. After this time, the node responds with 202, or with 504 if \`w\` is given. The ` +
+        'write continues to replicate.',
     )
     .optional(),
   signatures: booleanFlag

@@ -211,6 +211,18 @@ export const Acknowledgements = z
   )
   .describe('With `signatures=1`: what the members signed. `scripts/verify-proof.ts` checks it offline.');
 
+const confirmedField = z.literal(true).describe('As many members as the write needed have it on disk.');
+
+/** The fields of a response with status 202, which replace or extend those of the confirmed response. */
+const UNCONFIRMED_FIELDS = {
+  confirmed: z.literal(false).describe('Fewer members than a majority have confirmed the write.'),
+  need: z.number().int().positive().describe('Members that form a majority, as far as this node knows.'),
+  detail: z.string().describe('Why the write is not confirmed. The wording may change.'),
+};
+const UNCONFIRMED_DESCRIPTION =
+  'The write is stored and continues to replicate, but a majority has not confirmed it. It is lost if the disks ' +
+  'of the `acks` members are lost first.';
+
 export const WriteResponse = z.object({
   success: z.literal(true),
   key: z.string(),
@@ -219,6 +231,7 @@ export const WriteResponse = z.object({
   condition: conditionField,
   replaced: replacedField,
   acks: z.number().int().positive().describe('Nodes that have the write on disk, this one included.'),
+  confirmed: confirmedField,
   acknowledgements: Acknowledgements.optional(),
 });
 export type WriteResponse = z.infer<typeof WriteResponse>;
@@ -238,6 +251,7 @@ export const BatchResponse = z.object({
   count: z.number().int().nonnegative(),
   merkle_root: Digest,
   acks: z.number().int().positive().describe('Nodes that have the whole batch on disk, this one included.'),
+  confirmed: confirmedField,
   acknowledgements: Acknowledgements.optional(),
 });
 export type BatchResponse = z.infer<typeof BatchResponse>;
@@ -249,6 +263,16 @@ export const DeletePrefixResponse = BatchResponse.extend({
     .nullable()
     .describe('Send this as `after` to delete the next keys. Null if no keys are left.'),
 });
+
+export const UnconfirmedWriteResponse = WriteResponse.extend({
+  ...UNCONFIRMED_FIELDS,
+  created: z.boolean().describe('Whether the key had no value before.'),
+}).describe(UNCONFIRMED_DESCRIPTION);
+export type UnconfirmedWriteResponse = z.infer<typeof UnconfirmedWriteResponse>;
+export const UnconfirmedBatchResponse =
+  BatchResponse.extend(UNCONFIRMED_FIELDS).describe(UNCONFIRMED_DESCRIPTION);
+export const UnconfirmedDeletePrefixResponse =
+  DeletePrefixResponse.extend(UNCONFIRMED_FIELDS).describe(UNCONFIRMED_DESCRIPTION);
 
 /** The body of every error response. It follows RFC 9457, and has the content type `application/problem+json`. */
 export const Problem = z.looseObject({

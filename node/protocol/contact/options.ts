@@ -160,19 +160,6 @@ export interface ContactOptions {
    * uses 10 days.
    */
   readonly graceMs: number;
-  /**
-   * A member that is silent for this long no longer counts towards write quorums. Only the time during which this node
-   * runs is counted. The default is 7 days.
-   *
-   * The value must exceed the longest network partition that the cluster has to survive. In a longer partition, each
-   * side would stop counting the other side, and would then have a majority of its own.
-   */
-  readonly absenceMs: number;
-  /**
-   * Replaces `absenceMs` for a member that has announced its shutdown. The default is 30000 ms, because most restarts
-   * take less time, and a cluster that was scaled down must regain its majority within a minute.
-   */
-  readonly stoppedMs: number;
 }
 
 /** The default options. The comments of `ContactOptions` explain each value. */
@@ -203,8 +190,6 @@ export const CONTACT_DEFAULTS: ContactOptions = {
   temporaryContactTimeoutMs: 5_000,
   forgetMs: 600_000,
   graceMs: 7 * DAY_MS,
-  absenceMs: 7 * DAY_MS,
-  stoppedMs: 30_000,
 };
 
 // ── detector.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -314,7 +299,7 @@ export const SILENCE_CHECK_INTERVAL_MS = 1_000;
 export const SILENCE_PERSIST_INTERVAL_MS = 60_000;
 
 /**
- * The maximum number of remembered members, including silent members. It equals the number that the store can save
+ * The maximum number of members. It equals the number that the store can save
  * (state/metadata.ts), and is 16 times the size of the largest cluster that was tested.
  */
 export const MAX_KNOWN_MEMBERS = 4_096;

@@ -99,9 +99,9 @@ export class PartialView {
     this.#isStale = true;
   }
 
-  /** Returns whether the member is suspected to be dead, or has announced its shutdown. */
+  /** Returns whether the member is suspected to be dead. */
   isDown(id: NodeId): boolean {
-    return this.#dependencies.isSuspected(id) || this.#dependencies.members.hasStopped(id);
+    return this.#dependencies.isSuspected(id);
   }
 
   hasAddress(id: NodeId): boolean {
@@ -179,7 +179,7 @@ export class PartialView {
     const liveCandidates = candidates.filter(({ id }) => !this.isDown(id));
     const neighboursAmongLive = selectZoneAwareNeighbours(thisNode, liveCandidates);
     this.#trackMissingAddresses(neighboursAmongLive);
-    this.#trackAllMembersUp(liveCandidates.length === candidates.length);
+    this.#trackAllMembersUp();
 
     const usableCandidates = this.#usesAddressFallback
       ? liveCandidates.filter(({ id }) => this.hasAddress(id))
@@ -197,34 +197,30 @@ export class PartialView {
     else this.#addressMissingSince = null;
   }
 
-  #trackAllMembersUp(areAllCandidatesUp: boolean): void {
+  #trackAllMembersUp(): void {
     const { step, members } = this.#dependencies;
 
-    // A member that no longer counts towards quorums is not among the candidates. For a while (its grace period), such
-    // a member is still treated as down.
-    const areAllMembersUp =
-      areAllCandidatesUp && [...members.listMembersInGracePeriod()].every((id) => members.isCounted(id));
+    const areAllMembersUp = ![...members.listMembersInGracePeriod()].some((id) => this.isDown(id));
     if (areAllMembersUp) this.#allMembersUpSince ??= step.now;
     else this.#allMembersUpSince = null;
   }
 
   /**
-   * Lists the members that count towards quorums, together with all nodes that have responded over HTTP.
+   * Lists the members, together with all nodes that have responded over HTTP.
    *
    * @returns The candidates for the view, or null if the cluster is small.
    */
   #listCandidates(): readonly ZonedRingParticipant[] | null {
     const { members, findZone, isNonMember } = this.#dependencies;
-    const countedMembers = [...members.listKnownMembers()].filter((member) => member.counts);
-    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isNonMember(id) && !members.hasStopped(id));
+    const knownMembers = [...members.listKnownMembers()];
+    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isNonMember(id));
 
     // Only nodes that this node has actually seen make the cluster large, because a malicious member can invent ids.
-    const seenMemberIds = countedMembers.filter((member) => member.lastSeenAtMs > 0).map(({ id }) => id);
+    const seenMemberIds = knownMembers.filter((member) => member.lastSeenAtMs > 0).map(({ id }) => id);
     const seenIds = new Set([...idsWithUrl, ...seenMemberIds]);
     if (seenIds.size < this.#options.fullMeshMax) return null;
 
-    const countedIds = countedMembers.map(({ id }) => id);
-    const candidateIds = new Set([...countedIds, ...idsWithUrl]);
+    const candidateIds = new Set([...members.listIds(), ...idsWithUrl]);
     const candidates = Array.from(candidateIds, (id) => ({
       id,
       ringPositions: this.#ringPositionCache.get(id) ?? computeRingPositions(id),

@@ -175,23 +175,26 @@ export class AckRequestQueues {
     return lastEntries.map(({ writeNumber }) => writeNumber);
   }
 
-  /** Records that the request in flight was not acknowledged. The writes that are still pending will be sent again. */
-  handleFailure(member: NodeId, now: number, failure: AckRequestFailure): void {
+  /**
+   * Records that the request in flight was not acknowledged. The writes that are still pending will be sent again.
+   *
+   * @returns The numbers of the writes that the member is now known to have refused.
+   */
+  handleFailure(member: NodeId, now: number, failure: AckRequestFailure): readonly number[] {
     const queues = this.#queuesByMember.get(member);
-    if (queues === undefined || queues.inFlight === null) return;
+    if (queues === undefined || queues.inFlight === null) return [];
 
     const { entries, sourceQueue } = queues.inFlight;
     queues.inFlight = null;
     sourceQueue.entries = [...entries, ...sourceQueue.entries];
 
     const isRefusal = typeof failure === 'object';
-    if (isRefusal && sourceQueue === queues.mainQueue) {
-      this.#isolateRefusedWrites(queues, entries, failure.refused, now);
-      return;
-    }
+    if (isRefusal && sourceQueue === queues.mainQueue)
+      return this.#isolateRefusedWrites(queues, entries, failure.refused, now);
 
     if (failure !== 'abandoned') this.#pauseQueue(sourceQueue, now);
     this.#removeFinishedWrites(queues);
+    return [];
   }
 
   forget(member: NodeId): void {
@@ -203,13 +206,14 @@ export class AckRequestQueues {
    * that can be identified as refused move to the refused queue, and the other writes will be sent one at a time.
    *
    * @param requestEntries The records of the request, which are at the front of the main queue again.
+   * @returns The numbers of the writes that have moved.
    */
   #isolateRefusedWrites(
     { mainQueue, refusedQueue }: MemberQueues,
     requestEntries: readonly QueuedRecord[],
     refusedCount: number,
     now: number,
-  ): void {
+  ): readonly number[] {
     // An empty refused queue starts with the shortest pause, so that the refused writes are not sent again at once.
     if (refusedQueue.entries.length === 0) {
       refusedQueue.nextPauseMs = this.#options.minRetryDelayMs;
@@ -220,22 +224,29 @@ export class AckRequestQueues {
     // A member with a full store refuses every record that has a value, and accepts only deletes. If the count of
     // refused records fits that pattern, all writes with a value count as refused.
     const wereAllValuesRefused = refusedCount >= requestEntries.filter(hasValue).length;
+    const wasEverythingRefused = hadOnlyOneWrite || refusedCount >= requestEntries.length;
 
+    const refusedWrites = new Set<number>();
     const entriesToSendAlone: QueuedRecord[] = [];
     let remainingCount = requestEntries.length;
     while (remainingCount > 0) {
       const writeEntries = mainQueue.entries.splice(0, countRecordsOfFirstWrite(mainQueue.entries));
       // The request may have contained only the beginning of its last write.
       const sentEntries = writeEntries.slice(0, remainingCount);
-      const wasRefused = hadOnlyOneWrite || (wereAllValuesRefused && sentEntries.some(hasValue));
+      const wasRefused = wasEverythingRefused || (wereAllValuesRefused && sentEntries.some(hasValue));
 
-      if (wasRefused) refusedQueue.entries.push(...writeEntries);
-      else entriesToSendAlone.push(...writeEntries);
+      if (wasRefused) {
+        refusedQueue.entries.push(...writeEntries);
+        for (const { writeNumber } of writeEntries) refusedWrites.add(writeNumber);
+      } else {
+        entriesToSendAlone.push(...writeEntries);
+      }
       remainingCount -= writeEntries.length;
     }
 
     for (const entry of entriesToSendAlone) entry.mustBeSentAlone = true;
     mainQueue.entries = entriesToSendAlone.concat(mainQueue.entries);
+    return [...refusedWrites];
   }
 
   /**

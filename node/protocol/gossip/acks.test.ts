@@ -115,7 +115,7 @@ function make() {
     sequence += count;
     acks.addWrite(
       request,
-      { requiredAcks, requiredZones: 0, written: [], records, signatures: null },
+      { requiredAcks, requiredZones: 0, acceptsFewer: false, written: [], records, signatures: null },
       SELF,
       REQUESTS_DUE_AT,
     );

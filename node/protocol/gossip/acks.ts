@@ -21,6 +21,10 @@ export interface WriteAwaitingAcks {
   readonly requiredAcks: number;
   /** The number of zones (sites or racks) that those members must span, or 0 if zones do not matter. */
   readonly requiredZones: number;
+  /** Whether the write succeeds with a shortfall once too few members can still acknowledge it. */
+  readonly acceptsFewer: boolean;
+  /** The members that have refused to store the write, for example because they are full or recovering. */
+  readonly refusedBy: Set<NodeId>;
   /** The members that have the write, including this node. */
   readonly acknowledgedBy: Set<NodeId>;
   /** The description of the written keys, for the reply to the client. */
@@ -46,7 +50,7 @@ export interface WriteAwaitingAcks {
 /** The properties of a write that the caller supplies. */
 type WriteRequirements = Pick<
   WriteAwaitingAcks,
-  'requiredAcks' | 'requiredZones' | 'written' | 'records' | 'signatures'
+  'requiredAcks' | 'requiredZones' | 'acceptsFewer' | 'written' | 'records' | 'signatures'
 >;
 
 /** A write that has enough acknowledgements. */
@@ -125,7 +129,7 @@ export class AckTracker {
   ): void {
     // `always` asserts an invariant.
     always(!this.#pendingWrites.has(writeNumber), 'a write waits only once');
-    const { requiredAcks, requiredZones, written, records, signatures } = requirements;
+    const { requiredAcks, requiredZones, acceptsFewer, written, records, signatures } = requirements;
 
     this.#pendingWrites.set(writeNumber, {
       requiredAcks,
@@ -133,6 +137,8 @@ export class AckTracker {
       written,
       records,
       signatures,
+      acceptsFewer,
+      refusedBy: new Set(),
       acknowledgedBy: new Set([selfId]),
       unpublishedCount: records.length,
       batchNumbers: new Set(),
@@ -277,13 +283,38 @@ export class AckTracker {
     return writeNumbers.flatMap((writeNumber) => this.#countAcknowledgement(writeNumber, member));
   }
 
+  /** Records that the member has refused this many records of its direct request. */
+  handleRequestRefusal(member: NodeId, now: number, refused: number): void {
+    const refusedWrites = this.directRequests.handleFailure(member, now, { refused });
+    for (const writeNumber of refusedWrites) this.#pendingWrites.get(writeNumber)?.refusedBy.add(member);
+  }
+
+  /**
+   * Lists the writes that accept fewer acknowledgements, and that cannot get enough of them any more.
+   *
+   * @param responders The members that may still respond, including this node.
+   */
+  listHopelessWrites(responders: readonly NodeId[]): readonly number[] {
+    const writeNumbers: number[] = [];
+    for (const [
+      writeNumber,
+      { acceptsFewer, acknowledgedBy, refusedBy, requiredAcks },
+    ] of this.#pendingWrites) {
+      if (!acceptsFewer) continue;
+
+      const awaitedMembers = responders.filter((id) => !acknowledgedBy.has(id) && !refusedBy.has(id));
+      if (acknowledgedBy.size + awaitedMembers.length < requiredAcks) writeNumbers.push(writeNumber);
+    }
+    return writeNumbers;
+  }
+
   /** Drops the direct requests to this member. The member may get new requests for the same writes later. */
   forget(member: NodeId): void {
     this.directRequests.forget(member);
     for (const write of this.#pendingWrites.values()) write.requestedMembers.delete(member);
   }
 
-  /** Stops tracking a write that has timed out. Returns the write, or null if it was no longer pending. */
+  /** Stops tracking a write that no longer waits. Returns the write, or null if it was no longer pending. */
   expire(writeNumber: number): WriteAwaitingAcks | null {
     const write = this.#pendingWrites.get(writeNumber);
     if (write === undefined) return null;

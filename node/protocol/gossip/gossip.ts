@@ -17,7 +17,7 @@
  *   relays.ts           Forwards acknowledgements in a large cluster, in which most members have no link to the author.
  */
 import { always, sometimes } from '../assertions.ts';
-import type { AckRequirement, Acknowledgement } from '../inputs-effects.ts';
+import type { AckRequirement, AckShortfall, WriteOutcome } from '../inputs-effects.ts';
 import type { RecordOrigin, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { isValidAcknowledgement, type AcknowledgementSigner } from '../state/acknowledgement.ts';
@@ -26,7 +26,13 @@ import type { WriteEntryResult } from '../state/write.ts';
 import type { Step } from '../step.ts';
 import type { AckRequestLimits } from './ack-requests.ts';
 import { AnnouncementQueue } from './announcements.ts';
-import { AckTracker, type CompletedWrite, type RecordReference, type ZoneCounter } from './acks.ts';
+import {
+  AckTracker,
+  type CompletedWrite,
+  type RecordReference,
+  type WriteAwaitingAcks,
+  type ZoneCounter,
+} from './acks.ts';
 import {
   FIRST_RECEIPT_NUMBER,
   type AwaitedBatch,
@@ -54,6 +60,10 @@ export interface GossipDependencies {
   readonly listPeerIds: () => Iterable<NodeId>;
   /** Returns whether this member's acknowledgements count towards write quorums. */
   readonly isCountedMember: (id: NodeId) => boolean;
+  /** Lists the members that the failure detector has not given up, including this node. */
+  readonly listPossibleResponders: () => readonly NodeId[];
+  /** Is called when a write has all the acknowledgements that it waited for. */
+  readonly onAcknowledged: (records: readonly SignedRecord[], ackCount: number) => void;
   readonly countZones: ZoneCounter;
   /** A node of a large cluster stays in contact with only a few members. The other members are called passive. */
   readonly partialView: {
@@ -100,6 +110,8 @@ export interface AppliedWrite {
   readonly request: number;
   /** The number of members that must have the write, including this node. */
   readonly requiredAcks: number;
+  /** Why the write cannot get those acknowledgements and does not wait for them, or null if it does. */
+  readonly shortfall: AckShortfall | null;
   /** The acknowledgements that the client requested, or null if it requested none. */
   readonly acks: AckRequirement | null;
   readonly result: {
@@ -143,6 +155,8 @@ export class Gossip {
   readonly #hedger: Hedger;
   /** The members whose latest direct request for an acknowledgement has failed over HTTP. */
   readonly #membersWithHttpFailure = new Set<NodeId>();
+  /** The members whose latest response was a refusal to store records. */
+  readonly #refusingMembers = new Set<NodeId>();
   #nextReceiptNumber: number;
   /** When this node last published a batch to which members respond, in ms on the monotonic clock. */
   #lastNumberedBatchAt = Number.NEGATIVE_INFINITY;
@@ -179,6 +193,7 @@ export class Gossip {
     this.#acks.forget(id);
     this.#hedger.forget(id);
     this.#membersWithHttpFailure.delete(id);
+    this.#refusingMembers.delete(id);
   }
 
   /** Whether no write is waiting for acknowledgements. */
@@ -516,6 +531,7 @@ export class Gossip {
     const requirements = {
       requiredAcks,
       requiredZones: write.acks?.zones ?? 0,
+      acceptsFewer: write.acks?.acceptsFewer ?? false,
       written: result.written,
       records: result.records,
       signatures: this.#signOwnAcknowledgement(write),
@@ -523,22 +539,47 @@ export class Gossip {
     this.#acks.addWrite(request, requirements, self, step.now + this.#computeMaxGossipWaitMs(timeoutMs));
     step.setTimer(`acks:${request}`, timeoutMs);
 
+    // A member refuses gossip silently. If the write depends on such members, a direct request finds that out at once.
+    const dependsOnRefusingMembers =
+      this.#refusingMembers.size > 0 && !this.mayReachMembers(requiredAcks + this.#refusingMembers.size);
     for (const id of listPeerIds()) {
-      if (this.#needsDirectRequests(id)) this.#acks.queueRequest(id, request);
+      const isInDoubt = dependsOnRefusingMembers && this.#refusingMembers.has(id);
+      if (isInDoubt || this.#needsDirectRequests(id)) this.#acks.queueRequest(id, request);
     }
   }
 
-  /** Replies to a write that needs no acknowledgement from another member. */
+  /** Returns whether this many members, including this node, may respond to a write. */
+  mayReachMembers(memberCount: number): boolean {
+    return memberCount <= 1 || this.#dependencies.listPossibleResponders().length >= memberCount;
+  }
+
+  /** Replies to a write that needs no acknowledgement from another member, or that cannot get enough of them. */
   replyWithoutWaiting(write: AppliedWrite): void {
+    const { request, result, shortfall } = write;
+    const acknowledgedBy = new Set([this.#dependencies.self]);
     const signatures = this.#signOwnAcknowledgement(write);
-    const acknowledgements = signatures?.listAcknowledgements(new Set([this.#dependencies.self]));
-    const ackCount = 1;
-    this.#replyWithSuccess(write.request, write.result.written, ackCount, acknowledgements);
+    this.#replyWithSuccess(request, { written: result.written, acknowledgedBy, signatures }, shortfall);
+  }
+
+  /** Replies to the writes that accept fewer acknowledgements, and for which too few members are left to respond. */
+  endHopelessWrites(): void {
+    if (this.#acks.isIdle) return;
+
+    const { step, listPossibleResponders } = this.#dependencies;
+    for (const request of this.#acks.listHopelessWrites(listPossibleResponders())) {
+      const write = this.#acks.expire(request);
+      if (write === null) continue;
+
+      sometimes(true, 'a waiting write finds that it reaches no majority');
+      step.setTimer(`acks:${request}`, null);
+      this.#replyWithSuccess(request, write, { need: write.requiredAcks, reason: 'members' });
+    }
   }
 
   /** Handles a member's receipt or acknowledgement for a batch that this node has published. */
   handleBatchAck(id: NodeId, { number: batchNumber, signature }: BatchAcknowledgement): void {
     this.#hedger.handleResponse(id, batchNumber);
+    if (batchNumber < FIRST_RECEIPT_NUMBER) this.#refusingMembers.delete(id);
     if (!this.#dependencies.isCountedMember(id)) return;
     const records = this.#acks.findRecordsToAcknowledge(id, batchNumber);
     if (records === null) return;
@@ -617,6 +658,7 @@ export class Gossip {
       return;
     }
 
+    this.#refusingMembers.delete(id);
     const completedWrites = this.#acks.handleRequestSuccess(id);
     this.#replyToCompletedWrites(completedWrites);
     this.#hedger.handleDirectResponse(id);
@@ -637,7 +679,7 @@ export class Gossip {
     this.#sendAckRequest(id);
   }
 
-  /** Replies with a failure to a write whose time limit has passed, unless the write has already succeeded. */
+  /** Replies to a write whose time limit has passed, unless the write has already succeeded. */
   handleWriteTimeout(request: number): void {
     const { step, countZones } = this.#dependencies;
     const write = this.#acks.expire(request);
@@ -650,6 +692,11 @@ export class Gossip {
       'a write that enough members have does not time out',
     );
     sometimes(ackCount > 1, 'a write times out although another member has it');
+
+    if (write.acceptsFewer) {
+      this.#replyWithSuccess(request, write, { need: write.requiredAcks, reason: 'timeout' });
+      return;
+    }
 
     const failure = { ok: false, reason: 'acks', acks: ackCount, need: write.requiredAcks } as const;
     const outcome = requiresZones
@@ -722,7 +769,9 @@ export class Gossip {
   #handleMissingAcknowledgement(id: NodeId, lung: LungName, response: AckResponse): void {
     // A member that has refused some of the records does not acknowledge the request. That is not misbehaviour.
     if (response.refused > 0) {
-      this.#acks.directRequests.handleFailure(id, this.#dependencies.step.now, response);
+      this.#refusingMembers.add(id);
+      this.#acks.handleRequestRefusal(id, this.#dependencies.step.now, response.refused);
+      this.endHopelessWrites();
       this.#sendAckRequest(id);
       return;
     }
@@ -782,20 +831,25 @@ export class Gossip {
 
       const ackCount = write.acknowledgedBy.size;
       always(ackCount >= write.requiredAcks, 'a write succeeds only when enough members have it');
-      const acknowledgements = write.signatures?.listAcknowledgements(write.acknowledgedBy);
-      this.#replyWithSuccess(request, write.written, ackCount, acknowledgements);
+      this.#dependencies.onAcknowledged(write.records, ackCount);
+      this.#replyWithSuccess(request, write, null);
     }
   }
 
-  /** @param acknowledgements The members' signatures, or undefined if the client did not request them. */
   #replyWithSuccess(
     request: number,
-    written: readonly WriteEntryResult[],
-    ackCount: number,
-    acknowledgements: readonly Acknowledgement[] | undefined,
+    {
+      written,
+      acknowledgedBy,
+      signatures,
+    }: Pick<WriteAwaitingAcks, 'written' | 'acknowledgedBy' | 'signatures'>,
+    shortfall: AckShortfall | null,
   ): void {
-    const success = { ok: true, written, acks: ackCount } as const;
-    const outcome = acknowledgements === undefined ? success : { ...success, acknowledgements };
+    let outcome: WriteOutcome = { ok: true, written, acks: acknowledgedBy.size };
+    // mutation point: report-shortfall
+    if (shortfall !== null) outcome = { ...outcome, shortfall };
+    if (signatures !== null)
+      outcome = { ...outcome, acknowledgements: signatures.listAcknowledgements(acknowledgedBy) };
     this.#dependencies.step.addEffect({ type: 'reply', request, outcome });
   }
 }

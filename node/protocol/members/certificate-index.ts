@@ -1,7 +1,7 @@
 /**
  * Indexes the replicated records about membership, and computes the member list from them for the roster (roster.ts).
- * These records are the certificates, by which one node admits or removes another (certificate.ts), and the shutdown
- * notices (shutdown.ts).
+ * These records are the certificates, by which one node admits or removes another (certificate.ts), and the departure
+ * notices (departure.ts).
  *
  * A cluster may have an operator, who holds a key that admits and revokes members. Then only the operator's
  * certificates count.
@@ -27,7 +27,7 @@ import {
 } from './certificate.ts';
 import { computeTrustClosure } from './trust-closure.ts';
 import type { MembershipOptions } from './options.ts';
-import { parseShutdownKey, parseShutdownState, type ShutdownState } from './shutdown.ts';
+import { isDeparture, parseDepartureKey } from './departure.ts';
 
 export interface CertificateIndexDependencies {
   readonly self: NodeId;
@@ -38,14 +38,14 @@ type CertificateIndexOptions = Pick<MembershipOptions, 'operator' | 'maxMembers'
 
 type RemovalAction = Exclude<MemberAction, 'admit'>;
 
-/** An index of the certificates and shutdown notices in this node's replica. */
+/** An index of the certificates and departure notices in this node's replica. */
 export class CertificateIndex {
   readonly #dependencies: CertificateIndexDependencies;
   readonly #options: CertificateIndexOptions;
   /** Maps each signer of certificates (an admitter) to the nodes that it has admitted. */
   readonly #admissions = new Map<NodeId, Set<NodeId>>();
-  /** The members that have announced that they have stopped or left. */
-  readonly shutdowns = new Map<NodeId, ShutdownState>();
+  /** The members that have announced that they have left. */
+  readonly #departedMembers = new Set<NodeId>();
   /** The nodes that this node has revoked or forgotten. */
   readonly #removals = new Map<NodeId, RemovalAction>();
   /**
@@ -63,18 +63,17 @@ export class CertificateIndex {
   /** Updates the index after the records of this key have changed. The key is one of the cluster's internal keys. */
   indexKey(key: string): void {
     const liveRecords = this.#dependencies.replica.getLiveRecords(key);
-    this.#indexShutdownNotice(key, liveRecords);
+    this.#indexDepartureNotice(key, liveRecords);
     this.#indexCertificate(key, liveRecords);
   }
 
-  /** Does nothing unless the key belongs to a shutdown notice. */
-  #indexShutdownNotice(key: string, liveRecords: readonly SignedRecord[]): void {
-    const member = parseShutdownKey(key);
+  /** Does nothing unless the key belongs to a departure notice. */
+  #indexDepartureNotice(key: string, liveRecords: readonly SignedRecord[]): void {
+    const member = parseDepartureKey(key);
     if (member === null) return;
 
-    const state = parseShutdownState(liveRecords);
-    if (state === null) this.shutdowns.delete(member);
-    else this.shutdowns.set(member, state);
+    if (isDeparture(liveRecords)) this.#departedMembers.add(member);
+    else this.#departedMembers.delete(member);
   }
 
   /** Does nothing unless the key belongs to a certificate. */
@@ -168,7 +167,7 @@ export class CertificateIndex {
 
   /** Returns whether the member has announced that it has left the cluster permanently. */
   hasLeft(id: NodeId): boolean {
-    return this.shutdowns.get(id) === 'left';
+    return this.#departedMembers.has(id);
   }
 
   /** Computes which nodes are members now. Nodes that have left or were removed are not on the list. */

@@ -10,7 +10,6 @@ import { getReservedPrefix } from '../state/reserved.ts';
 import { Step } from '../step.ts';
 import { ADMISSION_VALUE, signCertificate, type MemberAction } from './certificate.ts';
 import type { MembershipOptions } from './options.ts';
-import { AliveNotices } from './alive-notices.ts';
 import { Roster } from './roster.ts';
 import { Suspicions } from './suspicions.ts';
 import { Zones } from './zones.ts';
@@ -85,8 +84,8 @@ describe('a member', () => {
     expect(one.roster.createReport()).toMatchObject({ admitted: 1, counted: 1 });
     one.meets(two.id, 0);
     expect(one.roster.createReport()).toMatchObject({ admitted: 3, counted: 3, majority: 2 });
-    expect(one.presence.isCounted(names[1] as NodeId)).toBe(true);
-    expect(one.presence.isCounted(names[0] as NodeId)).toBe(false);
+    expect(one.presence.has(names[1] as NodeId)).toBe(true);
+    expect(one.presence.has(names[0] as NodeId)).toBe(false);
   });
 
   it('admits nobody where there is an operator, and believes only the operator', () => {
@@ -239,7 +238,7 @@ describe('a member', () => {
     expect(node.roster.createReport()).toMatchObject({ counted: 22, majority: 12, suspects });
     node.isTold('revoke', liar.id);
     expect(node.roster.createReport()).toMatchObject({ admitted: 2, counted: 2, suspects: [] });
-    expect(node.presence.isCounted(real as NodeId)).toBe(true);
+    expect(node.presence.has(real as NodeId)).toBe(true);
     expect(node.hears(liar.id)).toBe(false);
     expect(node.hears(names[1] as NodeId)).toBe(true);
     node.isTold('admit', liar.id);
@@ -315,17 +314,6 @@ class Node {
             wasSeenRecently: () => true,
           },
           options,
-        ),
-        aliveNotices: new AliveNotices(
-          {
-            self: id,
-            step: this.#step,
-            replica: this.replica,
-            view,
-            members: this.presence,
-            wasSeenRecently: () => true,
-          },
-          { absenceMs: Infinity },
         ),
         isPresumedUp: () => false,
         requestTick: () => undefined,

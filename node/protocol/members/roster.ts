@@ -1,7 +1,6 @@
 /**
- * The roster decides which nodes are members of the cluster, and which of those count towards a write quorum (the `w=`
- * parameter of a write). It is the protocol core's only source of the cluster's size (ADR 35). It also admits new nodes
- * that have proved their identity.
+ * The roster decides which nodes are members of the cluster, all of which count towards write quorums. It is the
+ * protocol core's only source of the cluster's size (ADR 35). It also admits new nodes that have proved their identity.
  *
  * This folder implements cluster membership. All of its data consists of signed, replicated records under reserved
  * keys, which clients cannot write. The member list follows from certificates, which are records that admit or remove a
@@ -13,7 +12,6 @@
  * - certificate.ts and certificate-index.ts define the certificates, and compute the member list from them.
  * - non-members.ts disconnects the nodes that are not on the list.
  * - suspicions.ts finds the members that are down in a large cluster, in which a node monitors only a few neighbours.
- * - alive-notices.ts keeps members counting each other if they are connected only through other members.
  * - zones.ts tracks each member's zone, which is a site or rack that may fail as a whole.
  *
  * In this folder, a member is *seen* when this node receives a message from it. A member is removed by being *revoked*
@@ -29,28 +27,24 @@ import type { Replica } from '../state/replica.ts';
 import { validateClientEntries } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 import { AdmissionLimiter } from './admission-limiter.ts';
-import type { AliveNotices } from './alive-notices.ts';
 import { createAuditEndEntry } from './audit-end.ts';
 import { createCertificateEntry } from './certificate.ts';
 import { findSuspiciousAdmitters, type SuspiciousAdmitter } from './sybil-detection.ts';
 import { MIN_SUSPICIOUS_ADMISSIONS, REFUSAL_EVENT_INTERVAL_MS, type MembershipOptions } from './options.ts';
 import { NonMembers, type NonMembersDependencies } from './non-members.ts';
 import { CertificateIndex } from './certificate-index.ts';
-import { createShutdownEntry } from './shutdown.ts';
+import { createDepartureEntry } from './departure.ts';
 import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
 
 type WriteRefusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones' | 'invalid' }>;
 
-/**
- * Tracks how long each of the other members has been silent. A member counts towards write quorums until it has been
- * silent for too long. contact/members.ts implements this interface.
- */
+/** Stores the other members, and tracks how long each has been silent. contact/members.ts implements this interface. */
 interface PresenceTracker {
-  /** The number of members that count, not including this node. */
-  readonly countedMemberCount: number;
-  /** Returns whether the member counts towards write quorums now. */
-  isCounted(id: NodeId): boolean;
+  /** The number of members, not including this node. */
+  readonly size: number;
+  has(id: NodeId): boolean;
+  listIds(): readonly NodeId[];
   /** Lists all tracked members with the time at which each was last seen, which is 0 if it was never seen. */
   listKnownMembers(): Iterable<{ readonly id: NodeId; readonly lastSeenAtMs: number }>;
   /** Starts to track a new member, which counts from now on. */
@@ -61,19 +55,12 @@ interface PresenceTracker {
    * @param hasLeft Whether the member announced its own departure, as opposed to being removed.
    */
   dismiss(id: NodeId, hasLeft: boolean): void;
-  /** Sets the members that have announced their shutdown. */
-  setStopped(stoppedMembers: ReadonlyMap<NodeId, unknown>): void;
-  /**
-   * Stops counting the members that have been silent for too long.
-   *
-   * @param hasSeenMajority Whether this node has reached a majority since it started.
-   * @param isPresumedUp See `RosterDependencies.isPresumedUp`.
-   */
-  checkSilentMembers(hasSeenMajority: boolean, isPresumedUp: (id: NodeId) => boolean): void;
-  /** Returns the members that have started or stopped counting since the last call. */
+  /** @param isPresumedUp See `RosterDependencies.isPresumedUp`. */
+  updateSilence(isPresumedUp: (id: NodeId) => boolean): void;
+  /** Returns the members that were added or removed since the last call. */
   drainChanges(): readonly MemberCountChange[];
   /** Lists the members for which `isPresent` returns false, with the length of their silence. */
-  listAbsentMembers(isPresent: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
+  listAbsentMembers(isPresent: (id: NodeId) => boolean): MembersReport['absent'];
 }
 
 /**
@@ -85,16 +72,13 @@ interface PresenceTracker {
  */
 export interface RosterDependencies extends NonMembersDependencies {
   readonly self: NodeId;
-  readonly replica: Pick<Replica, 'getLiveRecords' | 'reservedKeys' | 'write'>;
+  readonly replica: Pick<Replica, 'getLiveRecords' | 'hasValue' | 'reservedKeys' | 'write'>;
   readonly presence: PresenceTracker;
   readonly zones: Zones;
   readonly suspicions: Suspicions;
-  readonly aliveNotices: AliveNotices;
   readonly view: {
     /** The neighbours, which this node monitors closely. Null in a small cluster, where it monitors all members. */
     readonly activeMembers: ReadonlySet<NodeId> | null;
-    /** The members that have responded over HTTP since this node started, and whose URL is therefore known. */
-    readonly membersWithUrl: ReadonlySet<NodeId>;
   };
   /** Returns whether a member that is not a neighbour is presumed to be up, because nobody reports it as down. */
   readonly isPresumedUp: (id: NodeId) => boolean;
@@ -129,10 +113,8 @@ export class Roster {
   readonly #certificateIndex: CertificateIndex;
   /** Whether this node has looked for obsolete certificates of its own since the membership records last changed. */
   #isCleanupDone = true;
-  /** Whether this process has announced that the node stops or has left. */
-  #isShuttingDown = false;
-  /** Whether this node has reached a majority of the members since it started. */
-  #hasSeenMajority = false;
+  /** Whether the node may still have a departure notice that an earlier process has written. */
+  #mayHaveStaleNotice = true;
   /** When the last event about a refused newcomer was emitted, on the monotonic clock. */
   #lastRefusalEventMs = -Infinity;
   /**
@@ -154,7 +136,7 @@ export class Roster {
 
   /** The number of members that count towards write quorums now, including this node. */
   get count(): number {
-    return 1 + this.#dependencies.presence.countedMemberCount;
+    return 1 + this.#dependencies.presence.size;
   }
 
   /** Whether this node is on the member list. */
@@ -208,7 +190,7 @@ export class Roster {
       return { ok: false, reason: 'invalid', detail: 'w=zones needs a node with a zone; set AETHEL_ZONE.' };
     }
 
-    const reachableByZone = this.zones.countMembersByZone(this.#listReachableMembers());
+    const reachableByZone = this.zones.countMembersByZone(this.listReachableMembers());
     if (reachableByZone.size >= requiredZones) return null;
 
     const allZones = this.#createZoneReports().map(({ name }) => name);
@@ -218,35 +200,31 @@ export class Roster {
   }
 
   #countReachableMembers(): number {
-    return this.#listReachableMembers().length;
+    return this.listReachableMembers().length;
   }
 
-  /** Lists the members that count towards write quorums and would respond now, including this node. */
-  #listReachableMembers(): readonly NodeId[] {
-    const { self, contact, presence, view, isExpectedToRespond, isPresumedUp } = this.#dependencies;
+  /**
+   * Lists the members that would respond now, including this node.
+   *
+   * @param isReachable Decides about a member with which this node is in contact.
+   */
+  listReachableMembers(isReachable = this.#dependencies.isExpectedToRespond): readonly NodeId[] {
+    const { self, contact, presence, view, isPresumedUp } = this.#dependencies;
     const isSmallCluster = view.activeMembers === null;
-    const candidates = isSmallCluster ? contact.listPeerIds() : this.#listTrackedMembers();
+    const candidates = isSmallCluster ? contact.listPeerIds() : presence.listIds();
 
     const reachableMembers = [self];
     for (const id of candidates) {
-      if (!presence.isCounted(id)) continue;
-      if (isExpectedToRespond(id) || isPresumedUp(id)) reachableMembers.push(id);
+      if (presence.has(id) && (isReachable(id) || isPresumedUp(id))) reachableMembers.push(id);
     }
-    always(reachableMembers.length <= this.count, 'only members that count are reachable');
     return reachableMembers;
-  }
-
-  /** Lists all other members that the presence tracker knows, whether or not they count. */
-  #listTrackedMembers(): readonly NodeId[] {
-    return Array.from(this.#dependencies.presence.listKnownMembers(), ({ id }) => id);
   }
 
   /** Reports for each zone how many of its members count and how many are reachable, sorted by the zone's name. */
   #createZoneReports(): readonly ZoneReport[] {
     const { self, presence } = this.#dependencies;
-    const otherCountedMembers = this.#listTrackedMembers().filter((id) => presence.isCounted(id));
-    const reachableByZone = this.zones.countMembersByZone(this.#listReachableMembers());
-    const countedByZone = this.zones.countMembersByZone([self, ...otherCountedMembers]);
+    const reachableByZone = this.zones.countMembersByZone(this.listReachableMembers());
+    const countedByZone = this.zones.countMembersByZone([self, ...presence.listIds()]);
 
     const reports = Array.from(countedByZone, ([name, counted]) => ({
       name,
@@ -258,15 +236,17 @@ export class Roster {
 
   /** Describes the membership for the node's status and health checks. */
   createReport(): MembersReport {
-    const { presence, view, wasSeenRecently, isPresumedUp, step, computeMajoritySize } = this.#dependencies;
+    const { presence, view, wasSeenRecently, isPresumedUp, computeMajoritySize } = this.#dependencies;
     const admitted = this.#options.admission === 'open' ? null : this.#memberList.size;
-    const absent = presence.listAbsentMembers((id) => wasSeenRecently(id) || isPresumedUp(id), step.wallMs);
+    const absent = presence.listAbsentMembers((id) => wasSeenRecently(id) || isPresumedUp(id));
+    const reachableMembers = new Set(this.listReachableMembers());
 
     return {
       admitted,
       isMember: this.isMember,
       counted: this.count,
-      reachable: this.#countReachableMembers(),
+      reachable: reachableMembers.size,
+      unreachable: presence.listIds().filter((id) => !reachableMembers.has(id)),
       majority: computeMajoritySize(this.count),
       absent,
       activeView: view.activeMembers === null ? null : [...view.activeMembers],
@@ -303,10 +283,10 @@ export class Roster {
 
   /**
    * Returns the entries to write for a request. These are either a client's entries, or this node's own records: the
-   * latest hash of its audit log, certificates, or a shutdown notice.
+   * latest hash of its audit log, certificates, or a departure notice.
    */
   createWriteEntries(request: WriteRequest): readonly WriteEntry[] {
-    const { entries, shutdown, verdict: membershipDecision, auditEnd } = request;
+    const { entries, departure, verdict: membershipDecision, auditEnd } = request;
     const { self } = this.#dependencies;
 
     if (auditEnd !== undefined) return [createAuditEndEntry(self, auditEnd)];
@@ -318,10 +298,9 @@ export class Roster {
       );
     }
 
-    if (shutdown !== undefined) {
-      // The notice 'leaving' only states an intention, and the node keeps running.
-      if (shutdown !== 'leaving') this.#isShuttingDown = true;
-      return [createShutdownEntry(self, shutdown)];
+    if (departure !== undefined) {
+      this.#mayHaveStaleNotice = false;
+      return [createDepartureEntry(self, departure)];
     }
 
     return validateClientEntries(entries);
@@ -334,22 +313,26 @@ export class Roster {
    * @returns The records that were written, which the caller must send to the other members.
    */
   onTick(): readonly SignedRecord[] {
-    const { self, presence, suspicions, aliveNotices, isPresumedUp, mayWrite } = this.#dependencies;
+    const { presence, suspicions, isPresumedUp, mayWrite } = this.#dependencies;
 
-    if (!this.#hasSeenMajority) this.#hasSeenMajority = this.#hasContactWithMajority();
-    presence.checkSilentMembers(this.#hasSeenMajority, isPresumedUp);
+    presence.updateSilence(isPresumedUp);
     const suspicionEntries = suspicions.evaluate();
     if (!mayWrite()) return NO_RECORDS;
 
-    const entries: WriteEntry[] = [];
-    // A notice from before the last restart is withdrawn, to announce that this node is running again.
-    const hasStaleShutdownNotice = !this.#isShuttingDown && this.#certificateIndex.shutdowns.has(self);
-    if (hasStaleShutdownNotice) entries.push(createShutdownEntry(self, null));
-    if (this.isMember)
-      entries.push(...this.zones.pendingEntries, ...suspicionEntries, ...aliveNotices.takeDueEntries());
+    const entries = [...this.#listNoticeWithdrawals()];
+    if (this.isMember) entries.push(...this.zones.pendingEntries, ...suspicionEntries);
     entries.push(...this.#takeCleanupEntries());
 
     return entries.length === 0 ? NO_RECORDS : this.#writeEntries(entries);
+  }
+
+  /** Withdraws a notice from before the last restart, to announce that this node is a member again. */
+  #listNoticeWithdrawals(): readonly WriteEntry[] {
+    if (!this.#mayHaveStaleNotice) return [];
+
+    const { self, replica } = this.#dependencies;
+    const withdrawal = createDepartureEntry(self, null);
+    return replica.hasValue(withdrawal.key) ? [withdrawal] : [];
   }
 
   /** Returns the new records, or no records if the replica refuses the write. */
@@ -443,15 +426,14 @@ export class Roster {
 
   /** Passes the reserved keys that have changed to the indexes, and updates the member list if necessary. */
   #applyChangedRecords(): void {
-    const { replica, suspicions, aliveNotices } = this.#dependencies;
+    const { replica, suspicions } = this.#dependencies;
     const changedKeys = replica.reservedKeys.drainChanged();
     if (changedKeys.size === 0) return;
 
     const membershipKeys: string[] = [];
     for (const key of changedKeys) {
-      // Each `indexKey` returns whether the key is of its own type. Neither type affects the member list.
-      const isLivenessKey = suspicions.indexKey(key) || aliveNotices.indexKey(key);
-      if (!isLivenessKey) membershipKeys.push(key);
+      // `indexKey` returns whether the key holds suspicions, which do not affect the member list.
+      if (!suspicions.indexKey(key)) membershipKeys.push(key);
     }
     for (const key of membershipKeys) this.zones.indexKey(key);
     if (membershipKeys.length === 0 || this.#options.admission === 'open') return;
@@ -480,12 +462,11 @@ export class Roster {
 
     // The presence tracker may have loaded members from disk whose certificates are missing. They continue to count,
     // unless there is an operator's list that does not contain them.
-    const previousMembers = operatorAdmittedIds === null ? this.#memberList : this.#listTrackedMembers();
+    const previousMembers = operatorAdmittedIds === null ? this.#memberList : presence.listIds();
     const formerMembers = [...previousMembers, ...index.removedIds].filter((id) => !newList.has(id));
     // mutation point: dismiss-members
     for (const id of formerMembers) presence.dismiss(id, index.hasLeft(id));
 
-    presence.setStopped(index.shutdowns);
     this.#memberList = newList;
     always(
       operatorAdmittedIds !== null || [...revokedIds].every((id) => !newList.has(id)),
@@ -533,23 +514,6 @@ export class Roster {
   #enforceOperatorList(operatorList: ReadonlySet<NodeId>): void {
     this.#pendingOperatorList = null;
     this.#nonMembers.setRule((id) => operatorList.has(id));
-  }
-
-  /**
-   * Returns whether this node has had direct contact with a majority of the members. Members that are only presumed to
-   * be up do not count, because just after a start, even unreachable members have not been reported as down yet.
-   */
-  #hasContactWithMajority(): boolean {
-    const { contact, presence, view, wasSeenRecently, computeMajoritySize } = this.#dependencies;
-    const contactedPeers = new Set([...contact.listPeerIds()].filter(wasSeenRecently));
-    const isLargeCluster = view.activeMembers !== null;
-    if (isLargeCluster) {
-      for (const id of view.membersWithUrl) contactedPeers.add(id);
-    }
-
-    const contactedMembers = [...contactedPeers].filter((id) => presence.isCounted(id));
-    const countIncludingSelf = 1 + contactedMembers.length;
-    return countIncludingSelf >= computeMajoritySize(this.count);
   }
 
   /** Returns the members from which this node has ever received a message. */

@@ -12,8 +12,7 @@
  * Each member publishes its suspicions in one signed record of the replicated store, its suspects record (suspects.ts).
  * The record's sequence number is the member's incarnation, so a member refutes suspicions by rewriting its record.
  *
- * A member that is *down* still counts towards the size of a write quorum. After a long silence it becomes *absent*,
- * and no longer counts.
+ * A member that is *down* still counts towards the size of a write quorum. Its neighbours keep monitoring it.
  *
  * @see Das, Gupta, Motivala: SWIM, DSN 2002, section 4.2
  */
@@ -44,12 +43,10 @@ export interface SuspicionsDependencies {
     invalidate(): void;
   };
   readonly members: {
-    /** A counter that increases whenever the results of the next two methods change. */
+    /** A counter that increases whenever the result of `listIds` changes. */
     readonly version: number;
-    /** Lists the other members, and whether each still counts towards write quorums. */
-    listKnownMembers(): Iterable<{ readonly id: NodeId; readonly counts: boolean }>;
-    /** Returns whether the member has announced its shutdown. */
-    hasStopped(id: NodeId): boolean;
+    /** Lists the other members. */
+    listIds(): readonly NodeId[];
     /** Notes that the member is running, because a new record that it signed has arrived. */
     markSeenIndirectly(id: NodeId): void;
   };
@@ -95,12 +92,10 @@ export class Suspicions {
   readonly #options: MembershipOptions;
   readonly #recordsByAuthor = new Map<NodeId, SuspectsRecord>();
 
-  /** The value of `members.version` when the next three fields were computed. Null if a record has changed since. */
+  /** The value of `members.version` when the next two fields were computed. Null if a record has changed since. */
   #indexedMembersVersion: number | null = null;
   /** All members, including this node. */
   #memberIds: ReadonlySet<NodeId> = new Set();
-  /** The absent members, except those that have announced their shutdown. */
-  #absentMembers: readonly NodeId[] = [];
   /** Maps each suspect to the members that have published a valid suspicion against it. */
   #accusersBySuspect = new Map<NodeId, NodeId[]>();
 
@@ -202,18 +197,7 @@ export class Suspicions {
     if (this.#indexedMembersVersion === members.version) return;
     this.#indexedMembersVersion = members.version;
 
-    const otherMembers = [...members.listKnownMembers()];
-    const otherIds = otherMembers.map(({ id }) => id);
-    this.#memberIds = new Set([self, ...otherIds]);
-
-    const absentMembers = otherMembers.filter((member) => !member.counts && !members.hasStopped(member.id));
-    const absentIds = absentMembers.map(({ id }) => id).sort();
-    // This node's suspects record must also name the absent members, but may be too small for all of them. Each node
-    // therefore begins with the ids that follow its own id, so that different nodes name different members.
-    const idsAfterSelf = absentIds.filter((id) => id > self);
-    const idsBeforeSelf = absentIds.filter((id) => id < self);
-    this.#absentMembers = [...idsAfterSelf, ...idsBeforeSelf];
-
+    this.#memberIds = new Set([self, ...members.listIds()]);
     this.#accusersBySuspect = this.#groupAccusersBySuspect();
   }
 
@@ -260,7 +244,7 @@ export class Suspicions {
 
   /** Measures the silence of each neighbour, and suspects the neighbours whose timeout has passed. */
   #suspectSilentNeighbours(neighbours: ReadonlySet<NodeId>, isIsolated: boolean): void {
-    const { step, members, view, wasSeenRecently } = this.#dependencies;
+    const { step, view, wasSeenRecently } = this.#dependencies;
     const { suspectAfterMs, suspectWithoutAddressAfterMs } = this.#options;
 
     for (const id of this.#silentSinceMs.keys()) {
@@ -269,7 +253,7 @@ export class Suspicions {
 
     for (const id of neighbours) {
       if (wasSeenRecently(id)) this.#suspicionCounts.delete(id);
-      if (wasSeenRecently(id) || members.hasStopped(id) || this.#localSuspicions.has(id)) {
+      if (wasSeenRecently(id) || this.#localSuspicions.has(id)) {
         this.#silentSinceMs.delete(id);
         continue;
       }
@@ -333,10 +317,6 @@ export class Suspicions {
   /**
    * Computes the suspects that this node's record should name: the published suspects whose suspicion is still valid,
    * followed by new suspects.
-   *
-   * The new suspects include the absent members. No node monitors an absent member, so all nodes keep it suspected.
-   * Otherwise a node that joins the cluster would presume that the member is up, and would count it towards write
-   * quorums.
    */
   #computeSuspectsToPublish(): Suspects {
     const { self, wasSeenRecently } = this.#dependencies;
@@ -351,7 +331,7 @@ export class Suspicions {
     for (const [id, suspicion] of this.#localSuspicions) {
       if (suspicion.incarnation === this.#getIncarnation(id)) locallySuspectedIds.push(id);
     }
-    const newIds = [...locallySuspectedIds, ...this.#absentMembers].filter(needsMoreAccusers);
+    const newIds = locallySuspectedIds.filter(needsMoreAccusers);
 
     const candidateIds = new Set([...stillValidIds, ...newIds]);
     const silentIds = [...candidateIds].filter((id) => !wasSeenRecently(id));

@@ -34,11 +34,9 @@ export interface InitialSyncDependencies {
   readonly listAdmissions: () => readonly SignedRecord[];
   readonly replica: Replica;
   readonly members: {
-    /** How many other members count for quorums. */
-    readonly countedMemberCount: number;
-    /** How many other members this node has met, whether or not they count for quorums. */
+    /** The number of other members. */
     readonly size: number;
-    isCounted(id: NodeId): boolean;
+    has(id: NodeId): boolean;
   };
   /** `lacksSpace` is true if this node has refused records because its store had no space for them. */
   readonly refusals: { readonly lacksSpace: boolean };
@@ -194,10 +192,10 @@ export class InitialSync {
     const { step, wasSeenRecently, members } = this.#dependencies;
     const onlinePeers = this.#listUsableOnlinePeers();
     for (const id of this.#sources.keys()) {
-      if (!wasSeenRecently(id) && !members.isCounted(id)) this.#sources.delete(id);
+      if (!wasSeenRecently(id) && !members.has(id)) this.#sources.delete(id);
     }
     // Seed nodes are the other nodes that the settings and DNS point to.
-    const expectedPeerCount = Math.max(step.seedNodeCount, members.countedMemberCount);
+    const expectedPeerCount = Math.max(step.seedNodeCount, members.size);
     this.#isWaitingForOfflineNode = onlinePeers.length < expectedPeerCount;
 
     let recoveredFrom: NodeId | null = null;
@@ -293,15 +291,15 @@ export class InitialSync {
 
   #computeStateWithoutPeers(): InitialSyncState {
     const { step, members } = this.#dependencies;
-    const isSingleNodeCluster = members.countedMemberCount === 0 && step.seedNodeCount === 0;
+    const isSingleNodeCluster = members.size === 0 && step.seedNodeCount === 0;
     if (isSingleNodeCluster) return 'done';
     if (!this.#startInfo.isReturningMember) return 'running';
 
     const quietSince = Math.max(this.#startInfo.monotonicMs, this.#lastOldRecordAt);
     if (step.now - quietSince < QUIET_PERIOD_MS.returningMember) return 'running';
 
-    // If no other member counts any longer, all of them have left, or an operator has removed them.
-    return members.countedMemberCount === 0 ? 'done' : 'alone';
+    // If there is no other member any longer, all of them have left, or an operator has removed them.
+    return members.size === 0 ? 'done' : 'alone';
   }
 
   #hasCaughtUp(onlinePeers: readonly PeerSyncState[]): boolean {

@@ -45,8 +45,6 @@ export interface RecoveryDependencies extends CertificateFetcherDependencies {
   };
   /** Returns the other members that currently count for quorums. */
   readonly getCountingMembers: () => readonly NodeId[];
-  /** Whether the member has been offline for so long that it no longer counts for quorums. */
-  readonly isAbsent: (id: NodeId) => boolean;
   /** Whether a message from the peer has arrived recently. */
   readonly wasSeenRecently: (id: NodeId) => boolean;
   readonly listPeers: () => Iterable<PeerSyncState>;
@@ -88,16 +86,15 @@ export function computeRecoveryQuorum(otherMemberCount: number): number {
 }
 
 /** Whether this write must be refused while the node does not count for a quorum. */
-export function needsQuorumMember(write: Pick<WriteRequest, 'precondition' | 'acks' | 'shutdown'>): boolean {
-  const { precondition, acks, shutdown } = write;
+export function needsQuorumMember(write: Pick<WriteRequest, 'precondition' | 'acks' | 'departure'>): boolean {
+  const { precondition, acks, departure } = write;
   if (precondition !== null) return true;
 
-  // A write with `shutdown` is this node's notice that it is stopping. It needs no quorum. It waits for members only so
-  // that it is delivered before the process ends.
-  if (acks === null || shutdown !== undefined) return false;
+  // A departure notice needs no quorum. It waits for members only so that it is delivered before the process ends.
+  if (acks === null || departure !== undefined) return false;
 
-  const waitsForOtherMembers = acks.need !== 1;
-  return waitsForOtherMembers || acks.withSignatures === true;
+  const demandsOtherMembers = acks.need !== 1 && acks.acceptsFewer !== true;
+  return demandsOtherMembers || acks.withSignatures === true;
 }
 
 /** Decides whether this node trusts its peers, and whether it counts for a quorum. */
@@ -439,8 +436,7 @@ export class Recovery {
   }
 
   #canContribute(id: NodeId): boolean {
-    const { roster, isAbsent } = this.#dependencies;
-    return !roster.isRemoved(id) && !isAbsent(id);
+    return !this.#dependencies.roster.isRemoved(id);
   }
 
   #inviteMissingMembers({ members }: StageRequirement, contributions: Contributions): void {

@@ -20,7 +20,7 @@ import * as gossip from '../../../protocol/gossip/batch.ts';
 import type { Digest, RecordId } from '../../../protocol/ids.ts';
 import { createAuditEndEntry } from '../../../protocol/members/audit-end.ts';
 import { createCertificateEntry } from '../../../protocol/members/certificate.ts';
-import { createShutdownEntry } from '../../../protocol/members/shutdown.ts';
+import { createDepartureEntry } from '../../../protocol/members/departure.ts';
 import { createSuspectsEntry } from '../../../protocol/members/suspects.ts';
 import type { SignedRecord } from '../../../protocol/state/record.ts';
 import { getReservedPrefix } from '../../../protocol/state/reserved.ts';
@@ -180,7 +180,7 @@ export const STATEMENTS = {
   'suspects-statement': ({ self, victim }) => createSuspectsEntry(self, new Map([[victim, 1]])),
   'audit-statement': ({ self }) => createAuditEndEntry(self, root),
   'verdict-statement': ({ self, victim }) => createCertificateEntry(self, victim, 'revoke'),
-  'shutdown-statement': ({ self }) => createShutdownEntry(self, 'stopped'),
+  'shutdown-statement': ({ self }) => createDepartureEntry(self, 'leaving'),
 } satisfies Record<string, (context: LieContext) => WriteEntry>;
 
 export const MESSAGE_TYPES: Readonly<Record<string, MessageType>> = {
