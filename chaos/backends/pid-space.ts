@@ -25,6 +25,21 @@ export interface RunOwner {
   readonly pidSpace: string;
 }
 
+/** Returns whether a process of this PID space exists. */
+export function isProcessAlive(pid: number): boolean {
+  // A resource without a process id has 0 here. `process.kill` would take 0 or less to mean a group of processes.
+  if (pid <= 0) return false;
+
+  try {
+    // Signal 0 only tests whether the process exists.
+    process.kill(pid, 0);
+    return true;
+  } catch (error) {
+    // EPERM means that the process exists, but belongs to another user.
+    return error instanceof Error && 'code' in error && error.code === 'EPERM';
+  }
+}
+
 function computePidSpace(): string {
   const hostname = os.hostname();
   // These two files exist only on Linux.

@@ -1,7 +1,7 @@
 /**
- * The program of the reaper, a separate process that undoes the faults of a run if the lab is killed. ./reaper.ts
- * starts this program with a pipe as its standard input. The program waits until the pipe closes. If the lab has not
- * sent the dismissal message by then, the lab has died, and the program undoes the faults.
+ * The program of the reaper, a separate process that cleans up if the lab dies. ./reaper.ts starts this program with a
+ * pipe as its standard input. The program waits until the pipe closes. If the lab has not sent the dismissal message by
+ * then, the lab has died, and the program cleans up.
  */
 import { text } from 'node:stream/consumers';
 import { resumeFrozenProcesses } from './processes/abandoned-run.ts';
@@ -21,7 +21,7 @@ if (messageFromLab !== DISMISSAL_MESSAGE) {
   if (backend === 'containers') {
     // The Docker code is loaded only now, so that a waiting reaper uses few resources.
     const dockerCleanUp = await import('./docker/abandoned-run.ts');
-    await dockerCleanUp.undoContainerFaults(runIdOrDirectory);
+    await dockerCleanUp.removeAbandonedRun(runIdOrDirectory);
   } else {
     resumeFrozenProcesses(runIdOrDirectory);
   }

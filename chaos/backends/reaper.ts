@@ -1,11 +1,11 @@
 /**
- * Starts and dismisses the reaper, a separate process that undoes the faults of a run if the lab is killed. The
+ * Starts and dismisses the reaper, a separate process that cleans up after a run if the lab is killed or crashes. The
  * firewall rules of a fault expire by themselves, but a paused container or a stopped process would stay frozen for
  * ever.
  *
  * The reaper (./reaper-process.ts) waits on a pipe whose other end the lab holds. If the pipe closes without a
- * dismissal message, the lab has died. The reaper then resumes all frozen nodes and deletes the firewall rules of the
- * run. The user removes everything else with `chaos clean`.
+ * dismissal message, the lab has died. The reaper then resumes all frozen nodes, deletes the firewall rules of the run,
+ * and removes its containers, networks and volumes. The user removes everything else with `chaos clean`.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

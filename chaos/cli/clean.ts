@@ -11,8 +11,8 @@ import { readdirSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { connectEngine, listRunResources, removeRunResources } from '../backends/docker/engine.ts';
-import { PID_SPACE, type RunOwner } from '../backends/pid-space.ts';
+import { connectEngine, listRunResources, removeUntilGone } from '../backends/docker/engine.ts';
+import { isProcessAlive, PID_SPACE, type RunOwner } from '../backends/pid-space.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import {
   LAB_DIRECTORY_PREFIX,
@@ -61,15 +61,15 @@ export async function cleanEngine(
   );
   for (const message of keptRunMessages) print(message);
 
-  const resourcesToRemove = resources.filter(shouldRemove);
-  for (const resource of resourcesToRemove) {
+  for (const resource of resources.filter(shouldRemove)) {
     print(`removing ${resource.kind} ${resource.name} of run ${resource.runId}`);
   }
-  await removeRunResources(engine, resourcesToRemove);
 
-  const resourcesAfterRemoval = await listRunResources(engine, null);
-  const remainingCount = resourcesAfterRemoval.filter(shouldRemove).length;
-  return { removedCount: resourcesToRemove.length - remainingCount, remainingCount };
+  const { removed, leftovers } = await removeUntilGone(engine, async () => {
+    const currentResources = await listRunResources(engine, null);
+    return currentResources.filter(shouldRemove);
+  });
+  return { removedCount: removed, remainingCount: leftovers.length };
 }
 
 async function cleanEngineIfAvailable(force: boolean, print: (line: string) => void): Promise<CleanUpCounts> {
@@ -135,18 +135,4 @@ function findReasonToKeep(owner: RunOwner): string | null {
 
   const labPid = owner.harness;
   return isProcessAlive(labPid) ? 'is still running, so it was not removed (--force removes all runs)' : null;
-}
-
-function isProcessAlive(pid: number): boolean {
-  // A resource without a process id has 0 here. `process.kill` would take 0 or less to mean a group of processes.
-  if (pid <= 0) return false;
-
-  try {
-    // Signal 0 only tests whether the process exists.
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    // EPERM means that the process exists, but belongs to another user.
-    return error instanceof Error && 'code' in error && error.code === 'EPERM';
-  }
 }

@@ -9,7 +9,7 @@ import type { Target } from '../core/target.ts';
 import { findMissingCapabilitiesInImage, findMissingCapabilitiesInProject } from './missing-capabilities.ts';
 import type { MissingCapabilities } from './missing-capabilities.ts';
 import { createComposeTarget } from './compose-target.ts';
-import { getBuiltImageName, readProject } from './project.ts';
+import { findBuiltImage, readProject } from './project.ts';
 import { requireIsolatableProject } from './refusals.ts';
 import { createComposeEnvironment, readTargetDescription } from './target.ts';
 import type { TargetDescription } from './target.ts';
@@ -45,8 +45,8 @@ export async function readCheckedDescription(file: string): Promise<TargetDescri
   const engine = await connectEngine().catch(() => null);
   const missingByService: Record<string, MissingCapabilities> = {};
   for (const serviceName of Object.keys(description.services)) {
-    const { image: declaredImage = '', build } = project.services[serviceName] ?? {};
-    const image = build === undefined ? declaredImage : getBuiltImageName(description, serviceName);
+    const declaredImage = project.services[serviceName]?.image ?? '';
+    const image = findBuiltImage(serviceName, project, description) ?? declaredImage;
     const missingInImage =
       engine === null ? {} : await findMissingCapabilitiesInImage(engine, image, createRunId());
     missingByService[serviceName] = {

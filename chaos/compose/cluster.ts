@@ -3,6 +3,7 @@
  * private copy of that project, injects faults into its containers, and removes it afterwards. Each container of a
  * service that the target file lists is one node of the cluster (see ./node.ts).
  */
+import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/docker/cluster.ts';
@@ -40,8 +41,9 @@ import { computeNetworkLayout, findNetworkFaultProblem } from './networks.ts';
 import { TargetNode } from './node.ts';
 import { sendProbe, isProbeSuccess } from './probe.ts';
 import type { Probe } from './probe.ts';
-import { createProjectCopy, readProject } from './project.ts';
+import { createProjectCopy, readFileVariables, readProject } from './project.ts';
 import type { Project } from './project.ts';
+import { listenOnPublishedPort } from './published-port.ts';
 import { requireIsolatableProject } from './refusals.ts';
 import { restoreVolumes } from './snapshot.ts';
 import {
@@ -62,8 +64,11 @@ export interface TargetClusterOptions {
   readonly reportProgress: (line: string) => void;
   /** The faults that the run may inject. They decide which disks, clocks and proxies the cluster sets up. */
   readonly preparation: Preparation;
-  /** Receives the settings of the compose project before anything is built or started. */
-  readonly onProject?: (project: Project) => void;
+  /**
+   * Receives the settings of the compose project before anything is built or started, and the values of the variables
+   * from which its secrets and configs are made.
+   */
+  readonly onProject?: (project: Project, fileVariables?: Readonly<Record<string, string>>) => void;
   /** Called when a node exits although the lab has not stopped it. */
   readonly onNodeDeath?: (death: Death) => void;
 }
@@ -85,8 +90,6 @@ const POLL_INTERVAL_MS = 200;
 const MAX_QUOTED_RESPONSE_CHARS = 200;
 const SECRET_BYTES = 24;
 const NANOSECONDS_PER_MS = 1e6;
-/** Listening on this port makes the operating system choose a free port. */
-const ANY_FREE_PORT = 0;
 
 export class TargetCluster extends ComposeCluster<TargetNode> {
   readonly target: TargetDescription;
@@ -354,6 +357,12 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     return leader;
   }
 
+  /** Only a node that is held back for a fault of its start has a container that Compose has not started yet. */
+  launchNewContainer(node: TargetNode): Promise<boolean> {
+    assert(this.#heldStart !== null, `${node.name} is not held back`);
+    return this.#heldStart.launch(node);
+  }
+
   /** Returns why the node is not ready, or null if it is ready. */
   findNotReadyReason(node: TargetNode): Promise<string | null> {
     return node.findNotReadyReason();
@@ -403,9 +412,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       }
 
       const onDeath = (death: Death): void => this.#handleDeath(death, service);
+      const hooks = this.#composeProject?.services[serviceName] ?? {};
       return serviceReplicas.map(({ id, number }) => {
         const name = formatNodeName(serviceName, service, number);
-        return new TargetNode(this, service, { id, serviceName, name, onDeath });
+        return new TargetNode(this, service, { id, serviceName, name, onDeath, hooks });
       });
     });
   }
@@ -427,33 +437,33 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const isOneOfSeveralServers = this.servers.length > 1 && this.servers.includes(node);
     this.stableEndpoints.push({ node: node.name, role, proxy, isOneOfSeveralServers });
 
-    const port = this.#chooseProxyPort(node, role);
-    await proxy.listen(port).catch((cause: unknown) => {
-      throw new BadFileError(
-        `the workload command needs the port ${port}, which is already in use on this machine. If ` +
-          'your project is running, stop it first with `docker compose down`',
-        {
-          cause,
-        },
-      );
-    });
+    const port = this.#findPublishedPort(node, role);
+    if (port === null) {
+      await proxy.listen();
+      return;
+    }
+
+    const notice = await listenOnPublishedPort(proxy, port);
+    // A sweep starts many copies, of which only the first builds the images and reports the port.
+    const isFirstCopy = this.#options.preparation.areImagesBuilt !== true;
+    if (notice !== null && isFirstCopy) this.#options.reportProgress(notice);
   }
 
   /**
-   * Returns the port on which a node's proxy listens.
+   * Returns the port on which a node's proxy must listen, or null if any free port will do.
    *
    * A target may have a `command`, such as `npm test`, which connects to the ports that the compose file publishes. The
-   * proxies of each service's first node then listen on those ports. Any free port will do for all other proxies.
+   * proxies of each service's first node then listen on those ports.
    */
-  #chooseProxyPort(node: TargetNode, role: string): number {
+  #findPublishedPort(node: TargetNode, role: string): number | null {
     const firstNodeOfService = this.nodes.find(({ serviceName }) => serviceName === node.serviceName);
-    if (this.target.command === undefined || node !== firstNodeOfService) return ANY_FREE_PORT;
-    if (this.#options.preparation.isOneOfSeveralCopies === true) return ANY_FREE_PORT;
+    if (this.target.command === undefined || node !== firstNodeOfService) return null;
+    if (this.#options.preparation.isOneOfSeveralCopies === true) return null;
 
     const portMappings = this.#composeProject?.services[node.serviceName]?.ports;
     const mapping = portMappings?.find(({ target }) => target === node.ports[role]);
     const publishedPort = Number(mapping?.published);
-    return Number.isNaN(publishedPort) ? ANY_FREE_PORT : publishedPort;
+    return Number.isNaN(publishedPort) ? null : publishedPort;
   }
 
   /** Reads the compose project, derives the lab's copy from it, and starts that copy. */
@@ -464,7 +474,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const env = await this.#createEnvironment();
     // `this.project` is only the name of the lab's copy, whereas `project` holds the settings from the compose files.
     const project = await readProject(this.target, this.project, { env, signal });
-    this.#options.onProject?.(project);
+    const fileVariables = await readFileVariables(project, this.target, { env, signal });
+    this.#options.onProject?.(project, fileVariables);
     this.#composeProject = project;
     await requireIsolatableProject(project, this.target);
 
@@ -488,7 +499,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     }
 
     const heldServices = listHeldServices(project, this.#listServicesWithFault('start-up'));
-    if (heldServices.length > 0) this.#heldStart = new HeldStart(this, project, signal);
+    if (heldServices.length > 0) this.#heldStart = new HeldStart(this, project, heldServices, signal);
 
     // A proxy must be in place before another service connects through it, so the proxied services start first. A
     // service that depends on other services cannot go first.
@@ -500,7 +511,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     await this.runComposeUp({
       files: [],
       override: needsDisks ? await moveVolumesToDisks(projectCopy, this.target, this.disks) : projectCopy,
-      env,
+      env: { ...env, ...fileVariables },
       shouldBuildImages: preparation.areImagesBuilt !== true,
       firstServices,
       heldServices,

@@ -99,7 +99,10 @@ async function openCluster(description: TargetDescription, options: OpenOptions)
     signal,
     reportProgress,
     onNodeDeath: options.onDeath,
-    onProject: (project) => registerProjectValues(project, secrets),
+    onProject: (project, fileVariables = {}) => {
+      registerProjectValues(project, secrets);
+      secrets.register(fileVariables);
+    },
   });
 
   try {

@@ -10,14 +10,14 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
+import { unescapeDollarSigns } from '../backends/docker/compose.ts';
 import { HARMLESS_DEVICES } from './host-access.ts';
-import { mapValues } from '../core/util/map-values.ts';
-import { findBoundHostPath } from './project.ts';
-import type { ComposeService, Project } from './project.ts';
+import { findBoundHostPath, listContainerSettings, mapContainerSettings } from './project.ts';
+import type { ContainerSettings, Project } from './project.ts';
 
-type Mount = NonNullable<ComposeService['volumes']>[number];
+type Mount = NonNullable<ContainerSettings['volumes']>[number];
 
-/** A mount of a service, together with the real path on the host to which it refers. */
+/** A mount of a service or a hook, together with the real path on the host to which it refers. */
 interface HostMount {
   readonly mount: Mount;
   readonly hostPath: string;
@@ -79,10 +79,10 @@ export async function replaceHostMountsWithCopies(
     }
   }
 
-  const services = mapValues(project.services, (service) =>
-    replaceMounts(service, replacements, copier.writeGroupId),
+  const projectWithCopies = mapContainerSettings(project, (settings) =>
+    replaceMounts(settings, replacements, copier.writeGroupId),
   );
-  return { ...project, services, volumes: Object.fromEntries(volumeEntries) };
+  return { ...projectWithCopies, volumes: Object.fromEntries(volumeEntries) };
 }
 
 /** Turns the secrets or configs that the engine cannot see into read-only host mounts, which are then copied. */
@@ -99,28 +99,28 @@ async function convertHiddenFilesToMounts(
     if (await copier.isHiddenFromEngine(hostPath)) hiddenFileByName.set(name, file);
   }
 
-  const services = mapValues(project.services, (service) => {
-    const references = service[kind] ?? [];
+  return mapContainerSettings(project, (settings) => {
+    const references = settings[kind] ?? [];
     const { hidden = [], visible = [] } = Object.groupBy(references, ({ source }) =>
       hiddenFileByName.has(source) ? 'hidden' : 'visible',
     );
-    if (hidden.length === 0) return service;
+    if (hidden.length === 0) return settings;
 
-    const existingMounts = service.volumes ?? [];
+    const existingMounts = settings.volumes ?? [];
     const newMounts = hidden.map(({ source, target = source }) => ({
       type: 'bind',
       source: hiddenFileByName.get(source),
       target: path.posix.resolve(DEFAULT_DIRECTORIES[kind], target),
       read_only: true,
     }));
-    return { ...service, [kind]: visible, volumes: [...existingMounts, ...newMounts] };
+    return { ...settings, [kind]: visible, volumes: [...existingMounts, ...newMounts] };
   });
-  return { ...project, services };
 }
 
-/** Lists the mounts of all services that refer to the host, except for harmless devices such as /dev/null. */
+/** Lists the mounts of all services and hooks that refer to the host, except for harmless devices such as /dev/null. */
 function listHostMounts(project: Project): readonly HostMount[] {
-  const allMounts = Object.values(project.services).flatMap((service) => service.volumes ?? []);
+  const allSettings = Object.values(project.services).flatMap(listContainerSettings);
+  const allMounts = allSettings.flatMap((settings) => settings.volumes ?? []);
   const hostMounts: HostMount[] = [];
   for (const mount of allMounts) {
     const hostPath = findHostPath(mount, project);
@@ -161,13 +161,15 @@ function resolveLinks(file: string): string {
 }
 
 /**
- * Checks whether the mount can change files on the host. Even a read-only mount can do so in two cases:
+ * Checks whether the mount can change files on the host. Even a read-only mount can do so in three cases:
  *
  * - It mounts a volume that is bound to a host directory. The engine may fill that volume with files from the image.
  * - The host path is missing. The engine then creates it.
+ * - It has the option `z` or `Z`. The engine then changes the files' SELinux label, which can lock containers out.
  */
 function canChangeHost({ mount, hostPath }: HostMount): boolean {
-  return mount.read_only !== true || mount.type === 'volume' || !existsSync(hostPath);
+  const changesLabel = mount.bind?.selinux !== undefined;
+  return mount.read_only !== true || mount.type === 'volume' || !existsSync(hostPath) || changesLabel;
 }
 
 /** Returns a mount with the same destination and permissions that refers to a path in the given volume. */
@@ -184,20 +186,20 @@ function toVolumeMount(mount: Mount, volumeName: string, subpath: string): Mount
   };
 }
 
-/** Returns the service with its mounts replaced. A service that mounts a copy also joins `writeGroup`, if given. */
+/** Replaces the mounts in the settings. A container that mounts a copy also joins `writeGroup`, if given. */
 function replaceMounts(
-  service: ComposeService,
+  settings: ContainerSettings,
   replacements: ReadonlyMap<Mount, Mount>,
   writeGroup: string | null,
-): ComposeService {
-  const { volumes: mounts = [], group_add: groups = [] } = service;
-  if (!mounts.some((mount) => replacements.has(mount))) return service;
+): ContainerSettings {
+  const { volumes: mounts = [], group_add: groups = [] } = settings;
+  if (!mounts.some((mount) => replacements.has(mount))) return settings;
 
   const volumes = mounts.map((mount) => replacements.get(mount) ?? mount);
-  if (writeGroup === null) return { ...service, volumes };
+  if (writeGroup === null) return { ...settings, volumes };
 
   const uniqueGroups = new Set([...groups, writeGroup]);
-  return { ...service, volumes, group_add: [...uniqueGroups] };
+  return { ...settings, volumes, group_add: [...uniqueGroups] };
 }
 
 /**
@@ -215,9 +217,4 @@ function toRelativePosixPath(root: string, hostPath: string): string {
 /** Compose reads `$$` as a literal dollar sign. */
 function escapeDollarSigns(text: string): string {
   return text.split('$').join('$$');
-}
-
-/** Compose prints a literal dollar sign as `$$`. */
-function unescapeDollarSigns(text: string): string {
-  return text.replaceAll('$$', '$');
 }

@@ -8,7 +8,7 @@ import { ContainerNode } from '../backends/docker/node.ts';
 import type { ContainerNodeContext, ContainerNodeOptions } from '../backends/docker/node.ts';
 import { createFakedClock } from '../backends/docker/clock.ts';
 import type { StableEndpoint } from '../backends/docker/network/proxy-plans.ts';
-import type { PortReaction, Endpoint, NodeClock } from '../core/cluster.ts';
+import type { PortReaction, Endpoint, NodeClock, StopReport } from '../core/cluster.ts';
 import { extractLastLogLines } from '../core/run/diagnosis.ts';
 import { isTcp, getPortNumber } from '../core/util/port.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
@@ -17,6 +17,8 @@ import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
 import { raceWithAbort } from '../core/util/poll.ts';
 import type { Probe } from './probe.ts';
 import { toHealthCheckCommand } from './project.ts';
+import type { ComposeService } from './project.ts';
+import { runServiceHooks } from './service-hooks.ts';
 import type { TargetService, TargetDescription } from './target.ts';
 
 /** The parts of its cluster that a node uses. */
@@ -26,7 +28,18 @@ type TargetNodeDependencies = ContainerNodeContext & {
   readonly stableEndpoints: readonly StableEndpoint[];
   /** Sends the probe to the node. Returns why it failed, or null if it succeeded. */
   findProbeProblem(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
+  /** Lets Compose perform the first start of the node's container, and returns whether the container has started. */
+  launchNewContainer(node: TargetNode): Promise<boolean>;
+  readStartLimitMs(): Promise<number>;
 };
+
+interface TargetNodeOptions extends Omit<ContainerNodeOptions, 'ports'> {
+  /** The service's hooks in the compose file. */
+  readonly hooks: Pick<ComposeService, 'post_start' | 'pre_stop'>;
+}
+
+/** How long a stop waits for the hooks `pre_stop`. Compose has no limit, and Kubernetes has this one by default. */
+const PRE_STOP_LIMIT_MS = 30_000;
 
 /** The container engine's default timeout for a health check. */
 const DEFAULT_HEALTH_TIMEOUT_MS = 30_000;
@@ -60,15 +73,15 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     canDrift: false,
   };
   readonly #cluster: TargetNodeDependencies;
+  readonly #hooks: TargetNodeOptions['hooks'];
+  /** Why the latest run of the hooks `post_start` has failed, or null. Undefined until the lab has run them. */
+  #postStartProblem: Promise<string | null> | undefined;
 
-  constructor(
-    cluster: TargetNodeDependencies,
-    service: TargetService,
-    options: Omit<ContainerNodeOptions, 'ports'>,
-  ) {
+  constructor(cluster: TargetNodeDependencies, service: TargetService, options: TargetNodeOptions) {
     super(cluster, { ...options, ports: service.ports });
     this.service = service;
     this.#cluster = cluster;
+    this.#hooks = options.hooks;
   }
 
   override get stateDirectory(): string | null {
@@ -156,8 +169,52 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     return this.#isAnyPortOpen([this.ports[role] ?? 0], signal);
   }
 
+  /** Runs the hooks `pre_stop`, and stops the container even if they fail. */
+  override async stop(): Promise<StopReport> {
+    const hooks = this.state === 'running' ? (this.#hooks.pre_stop ?? []) : [];
+    await runServiceHooks(this.context.engine, this.id, hooks, PRE_STOP_LIMIT_MS);
+    return super.stop();
+  }
+
+  /**
+   * Waits for the hooks `post_start`, and runs them now unless they have succeeded. A fault may have made them fail.
+   *
+   * @returns Why they have failed, or null if they have succeeded.
+   */
+  async completePostStart(): Promise<string | null> {
+    if ((await this.#postStartProblem) === null) return null;
+
+    this.#postStartProblem = this.#runPostStart();
+    return this.#postStartProblem;
+  }
+
+  protected override launchContainer(isFirstStart: boolean): Promise<boolean> {
+    return isFirstStart ? this.#cluster.launchNewContainer(this) : super.launchContainer(isFirstStart);
+  }
+
+  /** The start does not wait for the hooks, because they may in turn wait for the end of a fault. */
+  protected override handleLaunch(): void {
+    this.#postStartProblem = this.#runPostStart();
+  }
+
   protected override extractExitMessage(log: string): string {
     return extractLastLogLines(log);
+  }
+
+  async #runPostStart(): Promise<string | null> {
+    const hooks = this.#hooks.post_start;
+    if (hooks === undefined) return null;
+
+    try {
+      return await runServiceHooks(
+        this.context.engine,
+        this.id,
+        hooks,
+        await this.#cluster.readStartLimitMs(),
+      );
+    } catch (error) {
+      return getErrorMessage(error);
+    }
   }
 
   /** Returns the time that the node's programs see, or null if the script prints no time. */

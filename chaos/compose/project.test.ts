@@ -17,6 +17,7 @@ const TARGET = {
   services: { web: { replicas: 2, ports: { http: 80 } } },
 };
 const LABELS = { 'aethel.lab': 'run' };
+const ADDED = { labels: LABELS, logging: expect.objectContaining({ driver: 'json-file' }) };
 
 function projectOf(services: object, more: object = {}): Project {
   return Project.parse({ name: 'copy', services: { web: { image: 'web' }, ...services }, ...more });
@@ -34,6 +35,8 @@ describe('the copy of a project', () => {
     const db = {
       image: 'db',
       container_name: 'the-db',
+      label_file: ['/srv/traefik.labels'],
+      logging: { driver: 'fluentd' },
       networks: { default: null },
       ports: [{ target: 1, published: '1' }],
     };
@@ -46,14 +49,14 @@ describe('the copy of a project', () => {
         web: {
           build: {},
           image: 'aethel-target/shop-web',
-          labels: LABELS,
+          ...ADDED,
           deploy: { replicas: 2 },
           ports: [{ target: 80, host_ip: '127.0.0.1' }],
         },
-        worker: { image: 'aethel-target/shop-web', labels: LABELS, deploy: { replicas: 1 }, ports: [] },
+        worker: { image: 'aethel-target/shop-web', ...ADDED, deploy: { replicas: 1 }, ports: [] },
         db: {
           image: 'db',
-          labels: LABELS,
+          ...ADDED,
           deploy: { replicas: 1 },
           ports: [],
           networks: { default: { aliases: ['the-db'] } },
@@ -86,6 +89,12 @@ describe('the copy of a project', () => {
       'container engine files through',
       { db: { volumes: [{ type: 'bind', source: '/run/docker.sock', read_only: true }] } },
       {},
+    ],
+    ['db uses `models`', { db: { models: { llm: null } } }, {}],
+    [
+      'the job backup has a `schedule`',
+      {},
+      { jobs: { backup: { triggers: { schedule: [{ cron: '@daily' }] } } } },
     ],
     ['uses the volumes of container:x', { db: { volumes_from: ['container:x'] } }, {}],
     ['the network n is external', {}, { networks: { n: { external: true } } }],
@@ -220,6 +229,137 @@ describe('the copy of a project', () => {
   });
 });
 
+describe('the dependencies and images of the copy', () => {
+  const services = {
+    web: {
+      image: 'shop/web',
+      build: { additional_contexts: { base: 'service:cart' } },
+      pull_policy: 'always',
+    },
+    cart: { image: 'shop/cart', build: {}, pull_policy: 'build' },
+    tool: { build: {} },
+    worker: {
+      image: 'shop/web:latest',
+      pull_policy: 'always',
+      volumes: [{ type: 'image', source: 'shop/cart', target: '/cart' }],
+    },
+  };
+  const copyServices = (build?: readonly string[]): Project['services'] =>
+    createProjectCopy(projectOf(services), { ...TARGET, build }, LABELS).services;
+
+  it('include no optional dependency on a service of an inactive profile', () => {
+    const dependencies = { web: { required: false }, debugger: { required: false } };
+    const copy = createProjectCopy(projectOf({ db: { depends_on: dependencies } }), TARGET, LABELS);
+    expect(copy.services['db']?.depends_on).toEqual({ web: { required: false } });
+  });
+
+  it("are the lab's own builds wherever the project uses them, and are never pulled", () => {
+    const copy = copyServices();
+    expect(copy).toMatchObject({
+      web: { image: 'aethel-target/shop-web', build: services.web.build },
+      worker: { image: 'aethel-target/shop-web', volumes: [{ source: 'aethel-target/shop-cart' }] },
+    });
+    expect(JSON.stringify(copy)).not.toContain('pull_policy');
+  });
+
+  it('are the named images for the services that `build` leaves out', () => {
+    const copy = copyServices(['web']);
+    expect(copy['cart']).toEqual({ image: 'shop/cart', ...ADDED, deploy: { replicas: 1 }, ports: [] });
+    expect(copy).toMatchObject({
+      web: {
+        image: 'aethel-target/shop-web',
+        build: { additional_contexts: { base: 'docker-image://shop/cart' } },
+      },
+      tool: { image: 'aethel-target/shop-tool', build: {} },
+      worker: { volumes: [{ source: 'shop/cart' }] },
+    });
+  });
+
+  it('are refused if `build` names a service without a build', async () => {
+    await expect(
+      requireIsolatableProject(projectOf(services), { ...TARGET, build: ['crat'] }),
+    ).rejects.toThrow('no service crat with a `build`');
+  });
+});
+
+// Since version 5.6, Compose prints each hook with the settings that it inherits, and allows it any others.
+describe('a pre_start hook', () => {
+  const withHooks = (...hooks: object[]): Project =>
+    projectOf({ web: { image: 'shop/web', build: {}, pre_start: hooks } });
+
+  it.each([
+    ['has privileged access to this machine: privileged', { privileged: true }],
+    ['has privileged access to this machine: cap_add SYS_ADMIN', { cap_add: ['SYS_ADMIN'] }],
+    ['has privileged access to this machine: use_api_socket', { use_api_socket: true }],
+    ['uses a network outside the project: host', { network_mode: 'host' }],
+    ['can access processes outside', { pid: 'host' }],
+    ['uses the volumes of container:x', { volumes_from: ['container:x'] }],
+    ['uses `models`', { models: { llm: null } }],
+    ["can access this machine's sockets", { volumes: [{ type: 'bind', source: '/run/docker.sock' }] }],
+  ])('is refused if it %s', async (reason, hook) => {
+    const message = await requireIsolatableProject(withHooks({}, hook), TARGET).then(() => '', String);
+    expect(message).toContain(`a pre_start hook of web ${reason}`);
+    expect(message).toContain('`pre_start: !reset null`');
+  });
+
+  it("runs the copy's build, without the user's labels and logging", () => {
+    const inherited = {
+      pull_policy: 'always',
+      labels: { 'traefik.enable': 'true' },
+      logging: { driver: 'gelf' },
+    };
+    const project = withHooks({ ...inherited, image: 'shop/web' }, inherited, {
+      ...inherited,
+      image: 'flyway',
+    });
+
+    expect(createProjectCopy(project, TARGET, LABELS).services['web']?.pre_start).toEqual([
+      { image: 'aethel-target/shop-web' },
+      { image: 'aethel-target/shop-web' },
+      { image: 'flyway', pull_policy: 'always' },
+    ]);
+  });
+
+  needs(POSIX_PATHS).it('writes to a copy of its own mounts, which the service then sees', async () => {
+    const source = newDirectory();
+    const web = {
+      volumes: [{ type: 'bind', source, target: '/site', read_only: true }],
+      pre_start: [
+        { volumes: [{ type: 'bind', source: `${source}/assets`, target: '/out' }] },
+        { volumes: [{ type: 'volume', source: 'bound', target: '/data' }], secrets: [{ source: 'key' }] },
+      ],
+    };
+    const project = projectOf(
+      { web },
+      {
+        volumes: { bound: { driver_opts: { o: 'bind', device: '/srv/data' } } },
+        secrets: { key: { file: '/srv/key' } },
+      },
+    );
+    const copier = {
+      writeGroupId: '0',
+      copy: async () => '.',
+      isHiddenFromEngine: async (file: string) => file === '/srv/key',
+    };
+
+    const copy = await replaceHostMountsWithCopies(project, copier);
+
+    expect(copy.services['web']).toMatchObject({
+      volumes: [{ type: 'volume', source: 'copy-mount-0', read_only: true }],
+      pre_start: [
+        {
+          group_add: ['0'],
+          volumes: [{ type: 'volume', source: 'copy-mount-0', volume: { subpath: 'assets' } }],
+        },
+        {
+          secrets: [],
+          volumes: [{ source: 'copy-mount-1' }, { source: 'copy-mount-2', target: '/run/secrets/key' }],
+        },
+      ],
+    });
+  });
+});
+
 describe('the host mounts of the copy', () => {
   const copier = { writeGroupId: '0', copy: async () => '.', isHiddenFromEngine: async () => false };
   const binding = (...mounts: object[]): Project =>
@@ -267,6 +407,14 @@ describe('the host mounts of the copy', () => {
       });
     },
   );
+
+  it.each(['Z', 'z'])('are copied if the option %s would change their SELinux label', async (selinux) => {
+    const project = binding({ source: os.tmpdir(), read_only: true, bind: { selinux } });
+    const { services } = await replaceHostMountsWithCopies(project, copier);
+    expect(services['web']?.volumes).toEqual([
+      { type: 'volume', source: 'copy-mount-0', read_only: true, volume: { nocopy: true } },
+    ]);
+  });
 
   it('share a volume only if one contains the other', async () => {
     const project = binding({ source: '/srv/db/$$a' }, { source: '/srv/db/' }, { source: '/srv/db2' });

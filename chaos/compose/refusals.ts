@@ -13,11 +13,11 @@ import { connectEngine } from '../backends/docker/engine.ts';
 import { BadFileError, findSettingLocation } from '../core/util/files.ts';
 import { isSensitiveHostPath, listHostAccessSettings } from './host-access.ts';
 import { listAwaitedJobs, findBoundHostPath, findNetworkOwner } from './project.ts';
-import type { ComposeService, Project } from './project.ts';
+import type { ComposeService, ContainerSettings, Project } from './project.ts';
 import type { TargetDescription } from './target.ts';
 
 /** The parts of a target file that the checks need. */
-type TargetSummary = Pick<TargetDescription, 'file' | 'compose' | 'services'>;
+type TargetSummary = Pick<TargetDescription, 'file' | 'compose' | 'services' | 'build'>;
 
 /** One reason to refuse a project. */
 interface Refusal {
@@ -27,6 +27,14 @@ interface Refusal {
   readonly isInTargetFile?: true;
   readonly reason: string;
   readonly remedy: string;
+}
+
+/** A setting of a service or a hook that the lab cannot isolate. */
+interface UnsafeSetting {
+  /** Completes a sentence whose subject is the service or the hook. */
+  readonly reason: string;
+  /** The YAML keys that lead from the service or the hook to the setting. */
+  readonly keys: readonly [string, ...string[]];
 }
 
 /** An existing network, as the container engine lists it. */
@@ -61,7 +69,9 @@ export async function requireIsolatableProject(
 ): Promise<void> {
   const refusals = [
     ...checkTargetServices(project, target),
+    ...checkBuiltServices(project, target),
     ...checkComposeServices(project),
+    ...checkJobs(project),
     ...checkSecretsAndConfigs(project),
     ...checkNetworks(project),
     ...checkVolumes(project),
@@ -111,50 +121,95 @@ function* checkTargetServices(project: Project, target: TargetSummary): Generato
   }
 }
 
-/** Checks that no service shares a namespace, a device, a socket or a volume with anything outside the project. */
+/** Checks that the target's `build` names services that can be built. */
+function* checkBuiltServices({ services }: Project, target: TargetSummary): Generator<Refusal> {
+  for (const name of target.build ?? []) {
+    if (services[name]?.build !== undefined) continue;
+
+    yield {
+      settingPath: ['build', name],
+      isInTargetFile: true,
+      reason: `the compose project has no service ${name} with a \`build\``,
+      remedy: 'Correct the name, or remove it from `build` in the target file',
+    };
+  }
+}
+
+/** Checks the settings of each service, and of the containers that run its `pre_start` hooks. */
 function* checkComposeServices({ services }: Project): Generator<Refusal> {
   for (const [name, service] of Object.entries(services)) {
-    const createRefusal = (reason: string, setting: string, ...nestedKeys: string[]): Refusal => ({
-      settingPath: ['services', name, setting, ...nestedKeys],
-      reason: `${name} ${reason}`,
+    const createRefusal = (subject: string, { reason, keys }: UnsafeSetting): Refusal => ({
+      settingPath: ['services', name, ...keys],
+      reason: `${subject} ${reason}`,
       remedy:
         `The lab runs only projects that it can isolate. Remove the setting ${IN_SECOND_FILE} with ` +
-        `\`${setting}: !reset null\` or \`!override\`, or move ${name} to a profile that is not enabled`,
+        `\`${keys[0]}: !reset null\` or \`!override\`, or move ${name} to a profile that is not enabled`,
     });
 
-    // An unset `network_mode` is as harmless as `none`. The mode `service:<name>` stays within the project.
-    const networkMode = service.network_mode ?? 'none';
-    if (networkMode !== 'none' && !networkMode.startsWith('service:')) {
-      yield createRefusal(`uses a network outside the project: ${networkMode}`, 'network_mode');
-    }
+    const serviceSettings = [...listUnsafeSettings(service)];
+    for (const setting of serviceSettings) yield createRefusal(name, setting);
 
-    const pidMode = service.pid ?? '';
-    if (pidMode !== '' && !pidMode.startsWith('service:')) {
-      yield createRefusal(`can access processes outside the project: ${pidMode}`, 'pid');
-    }
-
-    if (/^(host|container:)/.test(service.ipc ?? '')) {
-      yield createRefusal('shares memory outside the project', 'ipc');
-    }
-
-    for (const unsafeSetting of listHostAccessSettings(service)) {
-      // For example, `build.privileged` becomes the YAML keys `build` and `privileged`, and `cap_add SYS_ADMIN` becomes
-      // `cap_add` and `SYS_ADMIN`.
-      const [setting = '', ...nestedKeys] = unsafeSetting.split(/[. ]/);
-      yield createRefusal(`has privileged access to this machine: ${unsafeSetting}`, setting, ...nestedKeys);
-    }
-
-    for (const volumeSource of service.volumes_from ?? []) {
-      if (volumeSource.startsWith('container:')) {
-        yield createRefusal(`uses the volumes of ${volumeSource}`, 'volumes_from', volumeSource);
+    for (const hook of service.pre_start ?? []) {
+      for (const { reason, keys } of listUnsafeSettings(hook)) {
+        const isInherited = serviceSettings.some((setting) => setting.reason === reason);
+        if (!isInherited)
+          yield createRefusal(`a pre_start hook of ${name}`, { reason, keys: ['pre_start', ...keys] });
       }
     }
+  }
+}
 
-    for (const { type, source = '', target = '' } of service.volumes ?? []) {
-      // An `npipe` mount is a named pipe of a Windows host.
-      const givesHostAccess = type === 'npipe' || (type === 'bind' && isSensitiveHostPath(source));
-      if (givesHostAccess) yield createRefusal(describeHostAccess(source), 'volumes', target);
+/** Lists the settings by which a container shares a namespace, a device, a socket or a volume with the outside. */
+function* listUnsafeSettings(settings: ContainerSettings): Generator<UnsafeSetting> {
+  // An unset `network_mode` is as harmless as `none`. The mode `service:<name>` stays within the project.
+  const networkMode = settings.network_mode ?? 'none';
+  if (networkMode !== 'none' && !networkMode.startsWith('service:')) {
+    yield { reason: `uses a network outside the project: ${networkMode}`, keys: ['network_mode'] };
+  }
+
+  const pidMode = settings.pid ?? '';
+  if (pidMode !== '' && !pidMode.startsWith('service:')) {
+    yield { reason: `can access processes outside the project: ${pidMode}`, keys: ['pid'] };
+  }
+
+  if (/^(host|container:)/.test(settings.ipc ?? '')) {
+    yield { reason: 'shares memory outside the project', keys: ['ipc'] };
+  }
+
+  if (settings['models'] !== undefined) {
+    yield { reason: 'uses `models`, which Docker Model Runner serves outside the project', keys: ['models'] };
+  }
+
+  for (const unsafeSetting of listHostAccessSettings(settings)) {
+    // For example, `build.privileged` becomes the YAML keys `build` and `privileged`, and `cap_add SYS_ADMIN` becomes
+    // `cap_add` and `SYS_ADMIN`.
+    const [key = '', ...nestedKeys] = unsafeSetting.split(/[. ]/);
+    yield { reason: `has privileged access to this machine: ${unsafeSetting}`, keys: [key, ...nestedKeys] };
+  }
+
+  for (const volumeSource of settings.volumes_from ?? []) {
+    if (volumeSource.startsWith('container:')) {
+      yield { reason: `uses the volumes of ${volumeSource}`, keys: ['volumes_from', volumeSource] };
     }
+  }
+
+  for (const { type, source = '', target = '' } of settings.volumes ?? []) {
+    // An `npipe` mount is a named pipe of a Windows host.
+    const givesHostAccess = type === 'npipe' || (type === 'bind' && isSensitiveHostPath(source));
+    if (givesHostAccess) yield { reason: describeHostAccess(source), keys: ['volumes', target] };
+  }
+}
+
+/** Checks that no job has a schedule. Compose registers such a job with the engine, where it would outlive the copy. */
+function* checkJobs({ jobs = {} }: Project): Generator<Refusal> {
+  for (const [name, { triggers }] of Object.entries(jobs)) {
+    if (triggers?.['schedule'] === undefined) continue;
+
+    yield {
+      settingPath: ['jobs', name, 'triggers', 'schedule'],
+      reason: `the job ${name} has a \`schedule\`, so the engine would go on running it after the lab has ended`,
+      remedy: `Remove the job ${IN_SECOND_FILE}: \`jobs: { ${name}: !reset null }\``,
+    };
   }
 }
 

@@ -119,8 +119,13 @@ export interface ClusterNode {
    * same across restarts, and network faults affect the connections to it.
    */
   getStableEndpoint?(role?: string): Endpoint;
-  /** Returns everything that the node has logged so far, including the time before any restarts. */
+  /**
+   * Returns what the node has logged so far, including the time before any restarts. Of a container's log beyond 3 MiB,
+   * only the beginning, the end and the rare messages remain.
+   */
   readLogs(): Promise<string>;
+  /** Returns what the node has logged since the previous call, so that runs on one cluster save each line once. */
+  takeNewLogs?(): Promise<string>;
 
   /**
    * Starts a stopped node with the stored state that it had.

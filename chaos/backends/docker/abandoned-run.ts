@@ -1,10 +1,10 @@
 /**
- * Undoes the faults in the containers of a run whose lab process has died. The reaper (../reaper-process.ts), which
- * outlives the lab for this purpose, is the only caller.
+ * Cleans up the containers of a run whose lab process has died. The reaper (../reaper-process.ts), which outlives the
+ * lab for this purpose, is the only caller.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { TABLE_PREFIX } from './nft.ts';
-import { connectEngine, executeIn, listRunResources } from './engine.ts';
+import { connectEngine, executeIn, listRunResources, removeRun } from './engine.ts';
 import type { Container } from './engine.ts';
 import { resumeContainer } from './resume.ts';
 
@@ -20,14 +20,18 @@ for table in $(nft list tables 2>/dev/null | sed -n 's/^table inet \\(${TABLE_PR
 do nft delete table inet "$table"; done
 true`;
 
-/** Resumes the frozen containers of the run and deletes its firewall rules. Errors in single containers are ignored. */
-export async function undoContainerFaults(runId: string): Promise<void> {
+/**
+ * Undoes the faults of the run, and removes its containers, networks and volumes. The faults go first, because a paused
+ * container can block its removal, and firewall rules may be in the namespace of a container that the lab has adopted.
+ */
+export async function removeAbandonedRun(runId: string): Promise<void> {
   const engine = await connectEngine();
   const resources = await listRunResources(engine, runId);
 
   const containerResources = resources.filter((resource) => resource.kind === 'container');
   const containers = containerResources.map(({ id }) => engine.container.dockerode.getContainer(id));
   await Promise.allSettled(containers.map((container) => undoFaultsInContainer(engine, runId, container)));
+  await removeRun(engine, runId, null);
 }
 
 async function undoFaultsInContainer(

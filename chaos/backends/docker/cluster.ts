@@ -17,12 +17,20 @@ import type { ContainerRuntimeClient, DockerComposeEnvironment, WaitStrategy } f
 import type { Capability, CloseReport, Cluster, Network } from '../../core/cluster.ts';
 import { getErrorMessage } from '../../core/util/error-message.ts';
 import { BadFileError } from '../../core/util/files.ts';
+import { mapValues } from '../../core/util/map-values.ts';
 import { waitForAll } from '../../core/util/promises.ts';
 import { Reaper } from '../reaper.ts';
 import { runDockerCompose, createComposeError, writeComposeFile } from './compose.ts';
 import type { ComposeProject } from './compose.ts';
 import { Disks } from './disks.ts';
-import { REPLICA_NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
+import {
+  getProjectName,
+  HOOK_LABEL,
+  REPLICA_NUMBER_LABEL,
+  PROJECT_LABEL,
+  removeRun,
+  SERVICE_LABEL,
+} from './engine.ts';
 import type { ContainerInspection } from './engine.ts';
 import { detectEngineFeatures } from './engine-features.ts';
 import type { EngineFeatures } from './engine-features.ts';
@@ -66,7 +74,7 @@ export interface ProjectStartOptions {
    * These services then get their firewall rules before any other service can connect to them.
    */
   readonly firstServices?: readonly string[] | undefined;
-  /** The services whose containers are created, but not started. No other service may depend on them. */
+  /** The services whose containers are created, but left to `startServices`. No other service may depend on them. */
   readonly heldServices?: readonly string[] | undefined;
   /** Creates the condition under which a node counts as started. By default, a node has started as soon as it runs. */
   readonly createWaitStrategy?: () => WaitStrategy;
@@ -80,8 +88,8 @@ interface ProjectContainer extends Replica {
   readonly hasOwnNetwork: boolean;
 }
 
-/** The arguments that all Compose commands of one start have in common. */
-interface ComposeInvocation {
+/** The arguments that all Compose commands of one start have in common. Disposing of it deletes its own files. */
+interface ComposeInvocation extends Disposable {
   readonly files: string[];
   readonly env: Record<string, string>;
   /** The flags of `docker compose up`. */
@@ -123,14 +131,19 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   #unlistedContainers: readonly ContainerNode[] = [];
   #replicas: readonly Replica[] = [];
   #features: EngineFeatures | undefined;
-  /** The separate process that undoes the faults if the lab is killed. */
+  /** The separate process that cleans up if the lab dies. */
   #reaper: Reaper | null = null;
   #stopWatchingEvents: (() => void) | undefined;
+  /** Whether the engine's events update the nodes. Until then, an event only makes a node follow its log. */
+  #isTracking = false;
   /** Whether the containers were already running, instead of being started by the lab. See `adopt`. */
   #isAdopted = false;
   #closeResult: Promise<CloseReport> | null = null;
+  #startOptions: ProjectStartOptions | undefined;
+  /** The starts that Compose is performing. */
+  readonly #runningStarts = new Set<Promise<unknown>>();
 
-  constructor(engine: ContainerRuntimeClient, runId: string, project = `aethel-lab-${runId}`) {
+  constructor(engine: ContainerRuntimeClient, runId: string, project = getProjectName(runId)) {
     this.engine = engine;
     this.runId = runId;
     this.project = project;
@@ -193,6 +206,35 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /**
+   * Lets Compose start the created containers of these services, without their dependencies. Only Compose copies inline
+   * configs and secrets into a container and runs its `pre_start` hooks, so no first start may bypass it.
+   *
+   * @param skipsPostStart Whether the hooks `post_start` are left to the caller. They fail in a paused container.
+   * @throws BadFileError if Compose fails, or the signal's reason if the start is aborted
+   */
+  async startServices(serviceNames: readonly string[], { skipsPostStart = false } = {}): Promise<void> {
+    const options = this.#startOptions;
+    assert(options !== undefined, 'the project has not been created');
+    // Without names, Compose would start all services.
+    if (serviceNames.length === 0 || this.#closeResult !== null) return;
+
+    const services = mapValues(options.override.services, (service) =>
+      skipsPostStart ? { ...service, post_start: undefined } : service,
+    );
+    using invocation = this.#createInvocation({ ...options, override: { ...options.override, services } });
+    const upArguments = [
+      'up',
+      '--detach',
+      '--no-deps',
+      '--no-recreate',
+      ...invocation.upFlags,
+      ...serviceNames,
+    ];
+    const composeArguments = [...getProjectArguments(this.project, invocation), ...upArguments];
+    await this.#awaitStart(runDockerCompose(composeArguments, { env: invocation.env }), options);
+  }
+
+  /**
    * Creates a node for each replica that the target treats as a node.
    *
    * @param replicas The containers of the project, in the order of their replica numbers.
@@ -216,31 +258,24 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
 
-    // If the lab cannot reach published ports on localhost (`hasLocalPorts` is false), it uses tunnels instead. The TCP
-    // ports are then left unpublished, because testcontainers gives up if the engine reports a published port late.
-    const overrideFile = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
-    try {
-      const scaleEntries = Object.entries(options.scale ?? {});
-      const scaleFlags = scaleEntries.flatMap((serviceAndCount) => ['--scale', serviceAndCount.join('=')]);
-      const invocation: ComposeInvocation = {
-        files: [...options.files, ...overrideFile.files],
-        // If the user's own COMPOSE_PROJECT_NAME were inherited, Compose would replace the user's project.
-        env: { ...options.env, ...overrideFile.env, COMPOSE_PROJECT_NAME: this.project },
-        upFlags: ['--no-build', ...scaleFlags],
-      };
+    this.#startOptions = options;
+    using invocation = this.#createInvocation(options);
+    await this.#createContainers(invocation, options);
+    await this.#discoverContainers({ includesUnlisted: true });
+    await options.onBeforeStart?.();
+    // After a failed start, testcontainers removes the containers, so their logs are followed from the beginning.
+    await this.#watchEvents();
 
-      await this.#createContainers(invocation, options);
-      await this.#discoverContainers({ includesUnlisted: true });
-      await options.onBeforeStart?.();
-      if (options.firstServices !== undefined) await this.#startFirstServices(options.firstServices);
-      options.signal?.throwIfAborted();
-
-      const environment = await this.#createComposeEnvironment(invocation, options, isRyukAvailable);
-      await this.#startContainers(environment, options);
-    } finally {
-      overrideFile[Symbol.dispose]();
+    if (options.firstServices !== undefined) {
+      // Each of these nodes gets its rules as soon as it runs, even while Compose waits for a hook.
+      this.#isTracking = true;
+      await this.startServices(options.firstServices);
+      await this.#trackContainers();
     }
+    options.signal?.throwIfAborted();
 
+    const environment = await this.#createComposeEnvironment(invocation, options, isRyukAvailable);
+    await this.#startContainers(environment, options);
     await this.#trackContainers();
   }
 
@@ -268,21 +303,36 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     }
 
     this.#isAdopted = true;
-    await this.#trackContainers(eventFilters);
+    await this.#watchEvents(eventFilters);
+    await this.#trackContainers();
   }
 
   get #allContainers(): readonly ContainerNode[] {
     return [...this.members, ...this.#unlistedContainers];
   }
 
+  #createInvocation(options: ProjectStartOptions): ComposeInvocation {
+    // If the lab cannot reach published ports on localhost (`hasLocalPorts` is false), it uses tunnels instead. The TCP
+    // ports are then left unpublished, because testcontainers gives up if the engine reports a published port late.
+    const overrideFile = writeComposeFile(options.override, { publishesTcp: this.features.hasLocalPorts });
+    const scaleEntries = Object.entries(options.scale ?? {});
+    const scaleFlags = scaleEntries.flatMap((serviceAndCount) => ['--scale', serviceAndCount.join('=')]);
+
+    return {
+      files: [...options.files, ...overrideFile.files],
+      // If the user's own COMPOSE_PROJECT_NAME were inherited, Compose would replace the user's project.
+      env: { ...options.env, ...overrideFile.env, COMPOSE_PROJECT_NAME: this.project },
+      upFlags: ['--no-build', ...scaleFlags],
+      [Symbol.dispose]: () => overrideFile[Symbol.dispose](),
+    };
+  }
+
   /** Builds the images if the options request it, and creates the containers without starting them. */
   async #createContainers(invocation: ComposeInvocation, options: ProjectStartOptions): Promise<void> {
-    const { files, env, upFlags } = invocation;
-    const fileArguments = files.flatMap((file) => ['-f', file]);
-    const getProjectArguments = (projectName: string): string[] => ['-p', projectName, ...fileArguments];
+    const { env, upFlags } = invocation;
 
     if (options.shouldBuildImages === true) {
-      const buildArguments = [...getProjectArguments(BUILD_PROJECT_NAME), 'build'];
+      const buildArguments = [...getProjectArguments(BUILD_PROJECT_NAME, invocation), 'build'];
       const buildStartedAt = performance.now();
       await runDockerCompose(buildArguments, { env, signal: options.signal });
       this.buildMs = performance.now() - buildStartedAt;
@@ -290,23 +340,13 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
     // This command must not be aborted. The engine would go on creating containers, and the clean-up would miss them.
     const upArguments = [
-      ...getProjectArguments(this.project),
+      ...getProjectArguments(this.project, invocation),
       'up',
       '--no-start',
       '--quiet-pull',
       ...upFlags,
     ];
     await runDockerCompose(upArguments, { env });
-  }
-
-  /** Starts the nodes of these services, and waits until their firewall rules are loaded. */
-  async #startFirstServices(serviceNames: readonly string[]): Promise<void> {
-    const firstNodes = this.members.filter((node) => serviceNames.includes(node.serviceName));
-
-    // The containers are started directly through the engine. `ContainerNode.start` would pause them while it loads the
-    // rules, and the engine treats a pause as a failed health check.
-    await waitForAll(firstNodes.map((node) => this.engine.container.getById(node.id).start()));
-    await this.#trackContainers();
   }
 
   /** Configures testcontainers to start the containers that `#createContainers` has created. */
@@ -346,39 +386,37 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     const startedServices = [...allServices].filter((name) => !heldServices.includes(name));
     if (startedServices.length === 0) return;
 
-    // After a failure, testcontainers removes the containers together with their logs, so the lab records the logs.
-    const recordingStoppers = await Promise.all(this.members.map((node) => node.recordLogs()));
+    const start = environment
+      .up(heldServices.length === 0 ? undefined : startedServices)
+      .catch((error: unknown) => {
+        throw createComposeError(getErrorMessage(error));
+      });
+    await this.#awaitStart(start, options);
+  }
 
-    // This promise resolves with the error of the start, or with null if the start succeeds.
-    const pendingFailure = environment.up(heldServices.length === 0 ? undefined : startedServices).then(
-      () => null,
-      (error: unknown) => createComposeError(getErrorMessage(error)),
-    );
-    // Until the start has ended, the loop checks periodically whether it must be cancelled.
-    for (;;) {
-      const outcome = await Promise.race([pendingFailure, delay(START_CHECK_INTERVAL_MS, 'waiting')]);
-      if (outcome !== 'waiting') break;
+  /** Waits until a start has ended, and checks periodically whether it must be cancelled. */
+  async #awaitStart(start: Promise<unknown>, options: ProjectStartOptions): Promise<void> {
+    const end = Promise.allSettled([start]);
+    this.#runningStarts.add(end);
+    while ((await Promise.race([end, delay(START_CHECK_INTERVAL_MS, 'waiting')])) === 'waiting') {
       await this.#cancelStartIfNecessary(options);
     }
-
-    const failure = await pendingFailure;
-    const shouldKeepLogs = failure !== null;
-    for (const stopRecording of recordingStoppers) stopRecording(shouldKeepLogs);
+    this.#runningStarts.delete(end);
 
     options.signal?.throwIfAborted();
-    if (failure !== null) throw failure;
+    await start;
   }
 
   /**
-   * Kills containers in order to make testcontainers give up. That is necessary if the start was aborted, or if a
-   * container keeps restarting. Testcontainers cannot be interrupted and would wait until its timeout, but it does give
-   * up when a container has exited.
+   * Kills containers in order to make Compose and testcontainers give up. That is necessary if the start was aborted,
+   * or if a container keeps restarting. Testcontainers cannot be interrupted, and an interrupted Compose may leave the
+   * engine creating a container that the clean-up would miss. Both give up when a container has exited.
    */
   async #cancelStartIfNecessary(options: ProjectStartOptions): Promise<void> {
     const summaries = await this.#listProjectContainers({ includesStopped: false }).catch(() => []);
 
     for (const summary of summaries) {
-      const isAborted = options.signal?.aborted === true;
+      const isAborted = options.signal?.aborted === true || this.#closeResult !== null;
       // Without a wait strategy, testcontainers does not wait for a restarting container.
       const isStuckRestarting = options.createWaitStrategy !== undefined && summary.State === 'restarting';
       if (isAborted || isStuckRestarting) {
@@ -401,9 +439,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
    */
   async #discoverContainers({ includesUnlisted }: { readonly includesUnlisted: boolean }): Promise<void> {
     const summaries = await this.#listProjectContainers({ includesStopped: includesUnlisted });
+    const replicaSummaries = summaries.filter((summary) => !(HOOK_LABEL in summary.Labels));
     // Each container is inspected, because Podman's list of containers does not include their network mode.
     const inspections = await Promise.all(
-      summaries.map((summary) => this.engine.container.getById(summary.Id).inspect()),
+      replicaSummaries.map((summary) => this.engine.container.getById(summary.Id).inspect()),
     );
     const containers = inspections.map(toProjectContainer).toSorted((a, b) => a.number - b.number);
 
@@ -457,18 +496,25 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /**
-   * Updates every node from the current state of its container, and does so again whenever the engine reports a start
-   * or an exit.
+   * Subscribes to the starts and exits of containers.
    *
    * @param eventFilters Selects the containers whose events are followed. The default is all containers of the project.
    */
-  async #trackContainers(
+  async #watchEvents(
     eventFilters: Readonly<Record<string, string[]>> = { label: [`${PROJECT_LABEL}=${this.project}`] },
   ): Promise<void> {
-    this.#stopWatchingEvents ??= await watchContainers(this.engine, eventFilters, (id, exitCode) => {
+    this.#stopWatchingEvents = await watchContainers(this.engine, eventFilters, (id, exitCode) => {
       const node = this.#allContainers.find((container) => container.id === id);
-      node?.refresh(exitCode).catch(() => undefined);
+      if (node === undefined) return;
+
+      if (!node.isUnlisted) node.followLogs();
+      if (this.#isTracking) node.refresh(exitCode).catch(() => undefined);
     });
+  }
+
+  /** Updates every node from the current state of its container, and does so again after each start and each exit. */
+  async #trackContainers(): Promise<void> {
+    this.#isTracking = true;
     await waitForAll(this.#allContainers.map((node) => node.refresh()));
   }
 
@@ -476,6 +522,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     if (this.#isAdopted) await this.#restoreAdoptedContainers();
 
     this.#stopWatchingEvents?.();
+    await Promise.all(this.#runningStarts);
     this.rules.close();
     // `abandon` stops a node from creating or starting further containers. The removal below would miss those.
     await Promise.allSettled(this.#allContainers.map((node) => node.abandon()));
@@ -492,6 +539,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     const restorations = this.members.map((node) => node.thaw().then(() => node.start()));
     await Promise.allSettled(restorations);
   }
+}
+
+function getProjectArguments(projectName: string, { files }: ComposeInvocation): readonly string[] {
+  return ['-p', projectName, ...files.flatMap((file) => ['-f', file])];
 }
 
 function toProjectContainer(inspection: ContainerInspection): ProjectContainer {

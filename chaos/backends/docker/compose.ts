@@ -15,6 +15,8 @@ export interface ComposeOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Aborts the command. Without a signal, the command runs detached, so that not even Ctrl-C interrupts it. */
   readonly signal?: AbortSignal | undefined;
+  /** The command's standard input, which Compose reads as the file `-`. */
+  readonly input?: string;
 }
 
 /** How many lines of Compose's output an error message includes. */
@@ -27,14 +29,15 @@ const MAX_ERROR_LINES = 20;
  */
 export async function runDockerCompose(
   args: readonly string[],
-  { env, signal }: ComposeOptions,
+  { env, signal, input }: ComposeOptions,
 ): Promise<string> {
   const child = spawn('docker', ['compose', ...args], {
     env: { ...process.env, ...env },
-    stdio: ['ignore', 'pipe', 'pipe'],
     signal,
     detached: signal === undefined,
   });
+  // A command that exits without reading its input reports the reason itself.
+  child.stdin.on('error', () => undefined).end(input);
   const pendingOutput = text(child.stdout);
   const pendingErrorOutput = text(child.stderr);
 
@@ -55,6 +58,11 @@ export function createComposeError(output: string): BadFileError {
   return new BadFileError(`docker compose: ${lastLines.join('\n')}`);
 }
 
+/** Compose prints a literal dollar sign as `$$`. */
+export function unescapeDollarSigns(text: string): string {
+  return text.replaceAll('$$', '$');
+}
+
 /** The content of a Compose file. The type declares only the fields that the backend needs to know. */
 export interface ComposeProject {
   readonly services: Readonly<Record<string, ComposeService>>;
@@ -62,6 +70,7 @@ export interface ComposeProject {
 
 interface ComposeService {
   readonly labels?: unknown;
+  readonly post_start?: unknown;
   readonly ports?: readonly PublishedPort[] | undefined;
 }
 
@@ -98,7 +107,7 @@ export function writeComposeFile(
 
     const index = extractedStrings.length;
     // Compose does not interpolate the value of a variable, so the dollar signs are unescaped here.
-    extractedStrings.push(value.replaceAll('$$', '$'));
+    extractedStrings.push(unescapeDollarSigns(value));
     return `\${LAB_TEXT_${index}}`;
   });
 

@@ -3,6 +3,7 @@
  * connect to the engine and run commands in containers. They also find and remove the containers, networks and volumes
  * of a run, which all carry the labels from `getRunLabels`.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { findSelectedEngine } from './docker-context.ts';
 import { diagnoseDefaultSockets, findDockerHostTrouble } from './engine-trouble.ts';
@@ -24,14 +25,17 @@ const SESSION_LABEL = 'org.testcontainers.session-id';
 export const PROJECT_LABEL = 'com.docker.compose.project';
 export const SERVICE_LABEL = 'com.docker.compose.service';
 export const REPLICA_NUMBER_LABEL = 'com.docker.compose.container-number';
+/** Marks a container that runs a service's `pre_start` hook. It also has the labels of the project and the service. */
+export const HOOK_LABEL = 'com.docker.compose.hook';
 
 const MAX_PAUSE_ATTEMPTS = 3;
 
 /**
- * The most times that `removeRun` looks for remaining resources. Once is not enough, because a container that was still
- * being created appears late.
+ * The most times that the lab looks for remaining resources. Once is not enough, because a container that was still
+ * being created appears late, and another process may be removing the same resources.
  */
 const MAX_REMOVAL_ROUNDS = 40;
+const REMOVAL_RETRY_DELAY_MS = 250;
 
 /** The layout of a frame of a container's output, which `decodeOutputFrames` describes. */
 const FRAME_HEADER_BYTES = 8;
@@ -51,6 +55,11 @@ export function getRunLabels(runId: string): Record<string, string> {
     [LAB_PID_LABEL]: String(process.pid),
     [PID_SPACE_LABEL]: PID_SPACE,
   };
+}
+
+/** Returns the name of the Compose project of a run. */
+export function getProjectName(runId: string): string {
+  return `aethel-lab-${runId}`;
 }
 
 /**
@@ -179,6 +188,8 @@ interface ScriptOptions {
   readonly capabilities?: readonly string[];
   /** Whether the script sees all processes of the Docker host. Default: false. */
   readonly sharesHostPidNamespace?: boolean;
+  /** Whether the script runs without Docker's AppArmor profile and SELinux label. Default: false. */
+  readonly isUnconfined?: boolean;
   /** Further mounts, each in the form `volume:/path`. */
   readonly binds?: readonly string[];
   /** Called when the script has begun. The result is returned only after this function has finished too. */
@@ -205,6 +216,7 @@ export async function runInTemporaryContainer(
     NetworkMode: 'none',
   };
   if (sharesHostPidNamespace) hostConfig.PidMode = 'host';
+  if (options.isUnconfined === true) hostConfig.SecurityOpt = ['apparmor=unconfined', 'label=disable'];
   const volumeBinds = volume === undefined ? [] : [`${volume}:/volume`];
   hostConfig.Binds = [...volumeBinds, ...(options.binds ?? [])];
 
@@ -276,11 +288,32 @@ export async function listRunResources(
   const networks = await dockerode.listNetworks({ filters });
   const { Volumes: volumes } = await dockerode.listVolumes({ filters: JSON.stringify(filters) });
 
-  return [
+  const resources = [
     ...containers.map(({ Id, Names, Labels }) => toRunResource('container', Id, Names[0] ?? Id, Labels)),
     ...networks.map(({ Id, Name, Labels }) => toRunResource('network', Id, Name, Labels ?? {})),
     ...volumes.map(({ Name, Labels }) => toRunResource('volume', Name, Name, Labels)),
   ];
+  return [...(await listUnlabelledHookContainers(engine, resources)), ...resources];
+}
+
+/**
+ * Lists the containers of `pre_start` hooks that belong to the same runs as these resources. Before version 5.6,
+ * Compose gives them none of the run's labels. It keeps the container of a hook that has failed.
+ */
+async function listUnlabelledHookContainers(
+  engine: ContainerRuntimeClient,
+  resources: readonly RunResource[],
+): Promise<readonly RunResource[]> {
+  const filters = { label: [HOOK_LABEL] };
+  const containers = await engine.container.dockerode.listContainers({ all: true, filters });
+
+  return containers.flatMap(({ Id, Names, Labels }) => {
+    const sibling = resources.find(({ runId }) => getProjectName(runId) === Labels[PROJECT_LABEL]);
+    if (sibling === undefined || RUN_LABEL in Labels) return [];
+
+    const { kind, id, name } = toRunResource('container', Id, Names[0] ?? Id, Labels);
+    return [{ ...sibling, kind, id, name }];
+  });
 }
 
 function toRunResource(
@@ -305,7 +338,7 @@ function toRunResource(
  * Removes the resources, including the anonymous volumes of the containers. Errors are ignored, because a resource may
  * already be gone.
  */
-export async function removeRunResources(
+async function removeRunResources(
   engine: ContainerRuntimeClient,
   resources: readonly RunResource[],
 ): Promise<void> {
@@ -334,26 +367,41 @@ export async function removeRun(
   runId: string,
   reaper: { dismiss(): Promise<boolean> } | null,
 ): Promise<CloseReport> {
-  const removedIds = new Set<string>();
-  let leftovers: string[] = [];
-
-  try {
-    for (let round = 0; round < MAX_REMOVAL_ROUNDS; round += 1) {
-      const resources = await listRunResources(engine, runId);
-      leftovers = resources.map((resource) => `${resource.kind} ${resource.name}`);
-      if (resources.length === 0) break;
-
-      for (const resource of resources) removedIds.add(resource.id);
-      await removeRunResources(engine, resources);
-    }
-  } catch (error) {
-    leftovers.push(`possibly containers, because the Docker engine did not respond (${String(error)})`);
-  }
+  const report = await removeUntilGone(engine, () => listRunResources(engine, runId));
 
   const hasReaperExited = await reaper?.dismiss();
-  if (hasReaperExited === false) leftovers.push("the lab's clean-up helper (the reaper), which did not exit");
+  if (hasReaperExited !== false) return report;
+  return {
+    ...report,
+    leftovers: [...report.leftovers, "the lab's clean-up helper (the reaper), which did not exit"],
+  };
+}
 
-  return { leftovers, removed: removedIds.size };
+/** Removes the resources that `listResources` returns, until it returns none. Problems are listed in the report. */
+export async function removeUntilGone(
+  engine: ContainerRuntimeClient,
+  listResources: () => Promise<readonly RunResource[]>,
+): Promise<CloseReport> {
+  const seenIds = new Set<string>();
+  let resources: readonly RunResource[] = [];
+  const problems: string[] = [];
+
+  try {
+    resources = await listResources();
+    for (let round = 0; round < MAX_REMOVAL_ROUNDS && resources.length > 0; round += 1) {
+      if (round > 0) await delay(REMOVAL_RETRY_DELAY_MS);
+
+      for (const resource of resources) seenIds.add(resource.id);
+      await removeRunResources(engine, resources);
+      resources = await listResources();
+    }
+  } catch (error) {
+    problems.push(`possibly containers, because the Docker engine did not respond (${String(error)})`);
+  }
+
+  for (const resource of resources) seenIds.delete(resource.id);
+  const leftovers = resources.map((resource) => `${resource.kind} ${resource.name}`);
+  return { leftovers: [...leftovers, ...problems], removed: seenIds.size };
 }
 
 /**

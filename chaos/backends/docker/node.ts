@@ -10,7 +10,6 @@
  *
  * All times are in milliseconds since the epoch, and come from the lab's clock, which may differ from the engine's.
  */
-import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { getLogTail, MAX_HOG_SECONDS, NodeStartError } from '../../core/cluster.ts';
 import type {
@@ -41,14 +40,8 @@ import { runWithProcessAccess } from './process-access.ts';
 import { resumeContainer } from './resume.ts';
 import { cloneContainer } from './clone.ts';
 import type { ContainerChanges } from './clone.ts';
-import {
-  decodeOutputFrames,
-  executeIn,
-  isPodman,
-  getRunLabels,
-  pauseContainer,
-  runInTemporaryContainer,
-} from './engine.ts';
+import { ContainerLog } from './container-log.ts';
+import { executeIn, getRunLabels, pauseContainer, runInTemporaryContainer } from './engine.ts';
 import type { Container, ContainerInspection } from './engine.ts';
 import type { EngineFeatures } from './engine-features.ts';
 import { FAULTS_IMAGE } from './image.ts';
@@ -155,8 +148,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   #lastExitCode: number | null = null;
   #runningCommandCount = 0;
   #isAbandoned = false;
-  /** The logs of the node's earlier containers, which have been removed. */
-  #removedContainerLogs = '';
+  readonly #log = new ContainerLog(() => this.#container);
 
   constructor(context: ContainerNodeContext, options: ContainerNodeOptions) {
     this.context = context;
@@ -384,35 +376,18 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     return statistics.cpu_stats.cpu_usage.total_usage / NANOSECONDS_PER_MS;
   }
 
-  /** Returns everything that the node has logged, across all its starts and all its containers. */
-  async readLogs(): Promise<string> {
-    const earlierLogs = this.#removedContainerLogs;
-    const options = { follow: false, stdout: true, stderr: true, timestamps: true } as const;
-    const frames = await this.#container.logs(options).catch(() => Buffer.alloc(0));
-    return earlierLogs + decodeOutputFrames(frames);
+  /** Returns what the node has logged, across all its starts and all its containers. A long log is shortened. */
+  readLogs(): Promise<string> {
+    return this.#log.read();
   }
 
-  /**
-   * Starts to record the container's output, so that the output is not lost if testcontainers removes the container.
-   *
-   * @returns a function that stops the recording. If its argument is true, the recording becomes part of the node's
-   *   logs.
-   */
-  async recordLogs(): Promise<(shouldKeep: boolean) => void> {
-    // Podman cannot attach to a container before the owner of its network namespace has started.
-    const usesOtherNamespace = this.networkOwner !== this;
-    if (usesOtherNamespace && (await isPodman(this.context.engine))) return () => undefined;
+  takeNewLogs(): Promise<string> {
+    return this.#log.takeNewPart();
+  }
 
-    const attachment: unknown = await this.#container.attach({ stream: true, stdout: true, stderr: true });
-    const output = attachment as Readable;
-    const chunks: Buffer[] = [];
-    output.on('data', (chunk: Buffer) => chunks.push(chunk));
-    output.on('error', () => undefined);
-
-    return (shouldKeep) => {
-      output.destroy();
-      if (shouldKeep) this.#removedContainerLogs += decodeOutputFrames(Buffer.concat(chunks));
-    };
+  /** Receives the container's log from now until its next exit, so that the log survives the container's removal. */
+  followLogs(): void {
+    void this.#log.follow();
   }
 
   /**
@@ -554,7 +529,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       if (this.#isAbandoned) return;
 
       const original = await this.inspect();
-      this.#removedContainerLogs = await this.readLogs();
+      await this.#log.catchUp();
       // `v` also removes the container's anonymous volumes.
       await this.#container.remove({ v: true });
 
@@ -567,8 +542,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   /** Stops the node and removes its container permanently. The node's logs remain available. */
   async remove(): Promise<void> {
     await this.stop();
+    await this.#log.catchUp();
     await this.abandon();
-    this.#removedContainerLogs = await this.readLogs();
     await this.#container.remove({ force: true, v: true });
   }
 
@@ -595,6 +570,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
    */
   abandon(): Promise<void> {
     this.#isAbandoned = true;
+    this.#log.close();
     return this.#operationQueue.run(async () => {
       // The removal of a paused container can get stuck in the same way as its resumption. An error means that the
       // container is gone already.
@@ -602,6 +578,15 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       this.#tunnel?.close();
     });
   }
+
+  /** Starts the container, and returns whether it has started. It may have exited again. */
+  protected async launchContainer(_isFirstStart: boolean): Promise<boolean> {
+    await this.#container.start().catch(ignoreWrongStateError);
+    return true;
+  }
+
+  /** Called when the lab has started the container, and no longer keeps it paused. */
+  protected handleLaunch(): void {}
 
   /** Returns the part of a log that explains why the node has exited. By default, this is the end of the log. */
   protected extractExitMessage(log: string): string {
@@ -634,7 +619,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   }
 
   async #startIfStopped(onPaused?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
-    await this.#syncWithEngine();
+    const { State: stateBefore } = await this.#syncWithEngine();
     if (this.#inspection !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
 
     this.#refuseUnpausedStartDuringPartition();
@@ -645,7 +630,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     if (this.#isRestarting) await this.#container.stop().catch(ignoreWrongStateError);
 
     const launchedAt = Date.now();
-    await this.#container.start().catch(ignoreWrongStateError);
+    const isFirstStart = stateBefore.Status === 'created';
+    const hasStarted = await this.launchContainer(isFirstStart);
+    if (!hasStarted) return { launchedAt };
+
     // The engine resets its restart count when a container is started on request.
     this.#knownRestartCount = 0;
 
@@ -660,6 +648,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       await onPaused?.();
       await this.#resumeIfFrozen();
     }
+    this.handleLaunch();
     return { launchedAt };
   }
 
@@ -796,6 +785,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     const { runId, rules } = this.context;
     // The engine reports a container's name with a leading slash.
     const sidecarName = `${inspection.Name.slice(1)}-faults`;
+
+    if (!this.isUnlisted) this.followLogs();
 
     // The tunnel opens before the sidecar has started, so that clients can connect as early as possible.
     const pendingSidecar = Promise.withResolvers<Sidecar>();

@@ -48,5 +48,7 @@ done`;
     script,
     capabilities: ['KILL'],
     sharesHostPidNamespace: true,
+    // AppArmor and SELinux let a confined container signal only other containers, and runc is a process of the host.
+    isUnconfined: true,
   });
 }

@@ -1,7 +1,7 @@
 /**
  * Registers a run with Ryuk, the clean-up container of testcontainers. Ryuk removes the containers, networks and
- * volumes of the run if the lab is killed. Its image comes from Docker Hub, so it may be unavailable. The user must
- * then run `chaos clean` instead.
+ * volumes of the run if the lab is killed. Its image comes from Docker Hub, so it may be unavailable. Only the
+ * reaper (../reaper.ts) and `chaos clean` then remove them.
  */
 import type { getReaper } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';

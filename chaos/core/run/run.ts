@@ -451,14 +451,18 @@ class ScenarioRunner {
     this.#aborts.push(createAbort(kind, reason));
   }
 
-  /** Writes the log of each node to a file, and keeps it for the diagnosis. An unreadable log counts as empty. */
+  /**
+   * Writes this run's part of each node's log to a file. The diagnosis also gets the earlier parts, which show what is
+   * normal. An unreadable log counts as empty.
+   */
   async #saveLogs(nodes: readonly ClusterNode[]): Promise<void> {
     for (const { name } of nodes) this.#logsByNode.set(name, '');
 
     const saveLog = async (node: ClusterNode): Promise<void> => {
-      const log = this.#secrets.redact(await node.readLogs());
-      this.#logsByNode.set(node.name, log);
-      writeFileSync(path.join(this.#directory, `${node.name}.log`), log);
+      const log = await node.readLogs();
+      const logOfThisRun = (await node.takeNewLogs?.()) ?? log;
+      this.#logsByNode.set(node.name, this.#secrets.redact(log));
+      writeFileSync(path.join(this.#directory, `${node.name}.log`), this.#secrets.redact(logOfThisRun));
     };
     await Promise.allSettled(nodes.map(saveLog));
   }

@@ -151,7 +151,8 @@ export interface NodeHandle {
    */
   exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
   /**
-   * Returns everything that the node has logged so far.
+   * Returns what the node has logged so far. Of a container's log beyond 3 MiB, only the beginning, the end and the
+   * rare messages remain.
    *
    * @example
    * expect(await lab.node('api').logs()).toContain('reconnected');

@@ -1,6 +1,6 @@
 /**
- * Kills a lab while one node is cut off and another is frozen. The reaper resumes frozen nodes, the kernel removes the
- * rules even if the reaper is dead too, and `chaos clean` removes everything else.
+ * Kills a lab while one node is cut off and another is frozen. The reaper resumes frozen nodes and removes containers.
+ * The kernel removes the rules even if the reaper is dead too, and `chaos clean` removes everything else.
  */
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import os from 'node:os';
@@ -65,6 +65,11 @@ export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' 
   for (const pid of [...(saviour === 'lease' ? reapers : []), Number(harness)]) process.kill(pid, 'SIGKILL');
   await expect(lab.finish()).rejects.toThrow(/process has ended/);
   await expectWithin(LIFT_BUDGET_MS[saviour], { ruled: 0, ...(saviour === 'reaper' && { frozen: 0 }) });
+  if (backend === 'containers' && saviour === 'reaper') {
+    const checkExit = async (): Promise<true | null> => (reapersOf(runId).length === 0 ? true : null);
+    await poll(checkExit, { everyMs: 250, budgetMs: LIFT_BUDGET_MS.reaper });
+    expect((await look()).left).toEqual([]);
+  }
 
   expect(await cleanUpAbandonedRuns({ force: false }, () => undefined)).toBe(0);
   expect((await look()).left).toEqual([]);
