@@ -55,7 +55,7 @@ step lint-ci full docker 'the workflows and the scripts of CI are well-formed' \
 step templates full docker 'action.yml and gitlab.yml work in a new container' \
   'npm run test:system -- test/ci/steps'
 step projects full docker 'the lab checks projects that it does not know' \
-  'npm run test:system -- chaos/test/targets gate/test/compose-target'
+  'require_micromamba; npm run test:system -- chaos/test/targets gate/test/compose-target'
 step protocols full docker "real drivers work through the proxy's parsers, and get truthful errors" \
   'npm run test:system -- chaos/test/protocols'
 step lab-defects full docker 'the lab notices defects between itself and a target' \
@@ -107,7 +107,7 @@ step weakened-nodes nightly docker 'each adversary harms a node that lacks its d
 step faults nightly docker 'every fault takes effect and heals' \
   'npm run test:system -- gate/test/faults'
 step sweep nightly 'docker browser' 'a sweep finds the bugs of the shop' \
-  'npm run test:system -- test/sweep'
+  'require_micromamba; npm run test:system -- test/sweep'
 step gateway-faults nightly docker 'the corrected gateway also passes the faults that the pitch leaves out' \
   'npm run test:system -- ledger/test/gateway -t "other faults"'
 for target in galera nats patroni postgres redis zookeeper; do

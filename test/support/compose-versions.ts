@@ -2,9 +2,17 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { condaFile } from '../../chaos/test/support/conda.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 
 export const COMPOSE_VERSIONS = { oldest: '2.26.1', current: '5.5.1' } as const;
 const BUILDX = '0.34.1';
+
+/** Returns a new directory for `DOCKER_CONFIG`, in which `docker compose` has this version. */
+export function createDockerConfig(version: keyof typeof COMPOSE_VERSIONS): string {
+  const config = newDirectory();
+  installCompose(COMPOSE_VERSIONS[version], config);
+  return config;
+}
 
 /** @param config becomes a directory that `DOCKER_CONFIG` can name */
 export function installCompose(version: string, config: string): void {

@@ -1,0 +1,3 @@
+export const workloads = {
+  pages: { clients: 1, every: 300, calls: { get: ({ url, signal }) => fetch(url, { signal }) } },
+};
