@@ -134,7 +134,7 @@ export interface TargetFields {
   readonly assertion?: string;
   /** A regular expression for the failures of `command` that may happen during a fault. */
   readonly 'expected-error'?: string;
-  /** The path of the JUnit XML file that `command` writes. */
+  /** The path of the JUnit XML file that `command` writes, or of a directory of such files. */
   readonly junit?: string;
   /** The paths of modules that each export a `WireProtocol`, with which the lab's proxy parses your traffic. */
   readonly protocols?: readonly string[];

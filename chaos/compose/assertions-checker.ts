@@ -48,9 +48,10 @@ function evaluateCalls(calls: readonly Call[]): Finding {
   const [undecidedCall] = undecidedCalls;
   if (assertionCalls.length === 0 && undecidedCall !== undefined) {
     const finding = createUnknownFinding(
-      `the command failed with what looks like an assertion: "${undecidedCall.error}". If this is a bug, name it ` +
-        'with --assertion, or with `assertion` in the target file. If it may happen during a fault, name it with ' +
-        '--expected-error, or with `expected-error`. Each takes a regular expression that matches a part of the text',
+      'the command failed, and it is unclear whether it saw a wrong value or a failed request: ' +
+        `"${undecidedCall.error}". If this is a bug, name it with --assertion, or with \`assertion\` in the target ` +
+        'file. If it may happen during a fault, name it with --expected-error, or with `expected-error`. Each takes ' +
+        'a regular expression that matches a part of the text',
     );
     return { ...finding, numbers: { unnamed: undecidedCalls.length } };
   }

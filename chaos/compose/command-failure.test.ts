@@ -1,4 +1,7 @@
-import { classifyCommandFailure } from './command-failure.ts';
+import { readFileSync } from 'node:fs';
+import { classifyCommandFailure, classifyTest } from './command-failure.ts';
+import { parseFailedTest, splitIntoTests } from './failed-tests.ts';
+import { parseJunitReport } from './junit-report.ts';
 
 const ORDER = 'ASSERTION: the order exists 2 times';
 const JEST_SUMMARY = 'Tests: 1 failed, 1 total\n'.repeat(200);
@@ -18,25 +21,127 @@ function formatJestFailure(expected: number, received: number): string {
 `;
 }
 
+function readRecording(file: string): string {
+  return readFileSync(new URL(`../test/runners/${file}`, import.meta.url), 'utf8');
+}
+
+describe('the recorded output of a runner', () => {
+  /** These errors do not show what their tests have seen. */
+  const UNDECIDED_TESTS: Readonly<Record<string, RegExp>> = {
+    // Go prints the log of a retry like an error.
+    go: /AfterARetry/,
+    // This reporter leaves out the message of a DOMException.
+    'node-tap': /timeout/,
+    // This summary cuts each error to the width of the terminal.
+    'pytest-summary': /refused|not_ok|raised|parsed|deadlock|retry/,
+  };
+
+  it.each([
+    ...Object.entries({
+      pytest: 11,
+      jest: 11,
+      vitest: 11,
+      node: 11,
+      playwright: 10,
+      go: 10,
+      junit5: 7,
+    }).flatMap(([runner, count]) => [[`${runner}.txt`, count] as const, [`${runner}.xml`, count] as const]),
+    ['pytest-short.txt', 11],
+    ['pytest-summary.txt', 11],
+    ['unittest.txt', 4],
+    ['node-tap.txt', 11],
+    ['mocha.txt', 11],
+    ['go-verbose.txt', 10],
+    ['junit4.txt', 5],
+    ['surefire.txt', 5],
+    ['surefire-reports/TEST-VintageTest.xml', 5],
+  ] as const)('in %s shows what each of %i failed tests has seen', (file, count) => {
+    const text = readRecording(file);
+    const tests = file.endsWith('.xml') ? parseJunitReport(text) : splitIntoTests(text).slice(1);
+    const [, undecidedName] =
+      Object.entries(UNDECIDED_TESTS).find(([prefix]) => file.startsWith(prefix)) ?? [];
+    const getTrueKind = (name: string): string => {
+      if (/unclear/i.test(name) || undecidedName?.test(name) === true) return 'undecided';
+      return /wrong/i.test(name) ? 'assertion' : 'expected';
+    };
+
+    expect(tests.map((test) => [test.name, classifyTest(test, {}).kind])).toEqual(
+      tests.map(({ name }) => [name, getTrueKind(name)]),
+    );
+    expect(tests).toHaveLength(count);
+  });
+
+  it.each([
+    ['pytest.txt', 'test_wrong_value_before_a_handler | assert 2 == 1'],
+    ['vitest.txt', 'wrong value | AssertionError: expected 2 to be 1'],
+    [
+      'node.txt',
+      'wrong value | AssertionError [ERR_ASSERTION]: Expected values to be strictly equal: | 2 !== 1',
+    ],
+    ['playwright.txt', 'Expected: 1 | Received: 2'],
+    ['go-verbose.txt', 'TestWrongValue | shop_test.go:27: count = 2, want 1'],
+    ['surefire.txt', 'expected:<1> but was:<2>'],
+  ])('in %s counts as its wrong value, also with Windows line ends', (file, quote) => {
+    expect(classifyCommandFailure(readRecording(file).replaceAll('\n', '\r\n'), [], {})).toEqual({
+      kind: 'assertion',
+      quote: expect.stringContaining(quote),
+    });
+  });
+
+  it("does not excuse pytest's last test with another test's error in the summary", () => {
+    const output = readRecording('pytest.txt').replace(
+      'requests.exceptions.Connection...',
+      'ConnectionError',
+    );
+
+    expect(classifyCommandFailure(output, [], { expectedError: /handler|retry/ })).toEqual({
+      kind: 'assertion',
+      quote: 'test_wrong_value | assert 2 == 1',
+    });
+  });
+});
+
+it.each([
+  ['assert 501 == 500', 'assertion'],
+  ['assert 0 == 1', 'assertion'],
+  ["assert 'a' in ['b']", 'assertion'],
+  ['expected: 1\nbut was: 2', 'assertion'],
+  ['assert 503 in (200, 201)', 'expected'],
+  ['assert 503 < 400', 'expected'],
+  ['Expected: < 500\nReceived: 502', 'expected'],
+  ['Error: expected 201 "Created", got 500 "Internal Server Error"', 'expected'],
+  ['- Expected\n+ Received\n- "status": 200,\n+ "status": 503,', 'expected'],
+  ['assert 200 == 503', 'undecided'],
+  ['assert 404 == 200', 'undecided'],
+  ['Expected: 1\nReceived: undefined', 'undecided'],
+  ['- Expected\n+ Received\n- "count": 1,\n+ "error": "try again",', 'undecided'],
+  ['AssertionError: charged twice after the request timed out\nassert 2 == 1', 'undecided'],
+  ['- Expected\n+ Received\n- "count": 1,\n+ "count": 2,\n  "lastAttempt": "timed out",', 'undecided'],
+  ['total < 0', 'undecided'],
+])('classifies the error %j as %s', (text, kind) => {
+  expect(classifyTest(parseFailedTest('orders', text), {}).kind).toBe(kind);
+});
+
 it.each([
   ['a plain assertion', ORDER, 'undecided', ORDER],
+  ['an assertion before a logged error', `${ORDER}\nclean-up: ECONNRESET`, 'undecided', ORDER],
   ['an assertion after a logged retry', `retrying after ECONNRESET\n${ORDER}`, 'undecided', ORDER],
   [
     'a wrong value in jest, before a long summary',
     formatJestFailure(1, 2) + JEST_SUMMARY,
-    'undecided',
+    'assertion',
     'retries after ECONNRESET | expect(received).toBe(expected) | Expected: 1 | Received: 2',
   ],
   [
     'a wrong value next to a broken connection',
     formatJestFailure(1, 2) + JEST_RESET,
-    'undecided',
+    'assertion',
     'Received: 2',
   ],
   ['a broken connection', JEST_RESET + JEST_SUMMARY, 'expected', 'pays | read ECONNRESET'],
   ['the received status 503', formatJestFailure(200, 503), 'expected', 'Received: 503'],
   ['the expected status 503', formatJestFailure(503, 200), 'undecided', 'Received: 200'],
-  ['the amount 500', formatJestFailure(250, 500), 'undecided', 'Received: 500'],
+  ['the amount 500', formatJestFailure(250, 500), 'assertion', 'Received: 500'],
   [
     'the status 502 in node:assert',
     'AssertionError: Expected values to be equal:\n\n502 !== 200',
@@ -47,7 +152,7 @@ it.each([
     'a wrong text in Playwright',
     '  1) a.spec.ts:3:1 › cart\n Error: Timed out 5000ms waiting for expect(locator).toHaveText(expected)\n' +
       ' Expected string: "1"\n Received string: "2"\n - expect.toHaveText with timeout 5000ms',
-    'undecided',
+    'assertion',
     'Received string: "2"',
   ],
   [
@@ -68,7 +173,7 @@ it.each([
     'expected',
     'refused',
   ],
-  ['an unknown error', `TypeError: order is undefined\n${JEST_SUMMARY}`, 'expected', 'TypeError: order is'],
+  ['an unknown error', `TypeError: order is undefined\n${JEST_SUMMARY}`, 'undecided', 'TypeError: order is'],
 ])('classifies and quotes %s', (_case, output, kind, quote) => {
   expect(classifyCommandFailure(output, [], {})).toEqual({ kind, quote: expect.stringContaining(quote) });
 });

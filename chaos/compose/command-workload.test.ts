@@ -15,7 +15,8 @@ import { readTargetDescription } from './target.ts';
 
 const ORDER = 'ASSERTION: the order exists 2 times';
 const PRINT_ORDER = `console.error('${ORDER}'); console.error('summary\\n'.repeat(1000));`;
-const WRONG_TOTAL = '<failure message="total &lt; 0"><![CDATA[in cart.js]]></failure>';
+const WRONG_TOTAL =
+  '<failure message="expected:&lt;1&gt; but was:&lt;2&gt;"><![CDATA[in cart.js]]></failure>';
 const RESET = '<failure>read ECONNRESET</failure>';
 
 it('fails for a named assertion, at the time at which the command began', async () => {
@@ -32,15 +33,18 @@ it('is undecided about an unnamed assertion, and says how to name it', async () 
   expect(finding?.detail).toMatch(/exists 2 times.*--assertion.*--expected-error/);
 });
 
-it('runs a suite of node:test, also if node:test has started the lab', async () => {
-  const environment = jest.replaceProperty(process, 'env', { ...process.env, NODE_TEST_CONTEXT: 'child-v8' });
-  const script = "console.error('ASSERTION: the context is', process.env.NODE_TEST_CONTEXT);";
+it.each([
+  ['NODE_TEST_CONTEXT', 'would make node:test skip its tests'],
+  ['GITHUB_STEP_SUMMARY', "would let reporters fill the job's summary"],
+])('does not pass on %s, which %s', async (name) => {
+  const environment = jest.replaceProperty(process, 'env', { ...process.env, [name]: 'child-v8' });
+  const script = `console.error('ASSERTION: the value is', process.env.${name});`;
 
   const { finding } = await runSuite(script, { assertion: '^ASSERTION' }).finally(() =>
     environment.restore(),
   );
 
-  expect(finding?.violations[0]?.what).toContain('the context is undefined');
+  expect(finding?.violations[0]?.what).toContain('the value is undefined');
 });
 
 it('passes for an expected error', async () => {
@@ -54,8 +58,11 @@ it('ignores an assertion that fails while the project is starting', async () => 
 });
 
 it.each([
-  [[RESET, WRONG_TOTAL], ['an assertion of the command failed: exit code 1: test 1 | total < 0']],
-  [[RESET, '<error>assert is not defined</error>', ''], []],
+  [
+    [RESET, WRONG_TOTAL],
+    ['an assertion of the command failed: exit code 1: test 1 | expected:<1> but was:<2>'],
+  ],
+  [[RESET, '<error>java.net.ConnectException</error>', ''], []],
 ])('classifies each test case of the JUnit report %j', async (results, violations) => {
   const script = `fs.writeFileSync('junit.xml', ${JSON.stringify(formatReport(results))});`;
   const { finding } = await runSuite(script, { junit: 'junit.xml' });
@@ -64,8 +71,36 @@ it.each([
 });
 
 it('ignores a JUnit report that the failed command has not written', async () => {
-  const { finding } = await runSuite('', { junit: 'stale.xml' });
+  const { finding } = await runSuite("console.error('read ECONNRESET')", { junit: 'stale.xml' });
   expect(finding?.verdict).toBe('pass');
+});
+
+it.each([
+  [[RESET, WRONG_TOTAL], 'fail'],
+  [[RESET, RESET], 'pass'],
+  [[RESET, '<failure'], 'unknown'],
+])('reads the new reports %j in a directory, and none of the old ones', async (results, verdict) => {
+  const writes = results.map(
+    (result, index) =>
+      `fs.writeFileSync('reports/TEST-${index}.xml', ${JSON.stringify(formatReport([result]))});`,
+  );
+  const { finding } = await runSuite(`fs.mkdirSync('reports'); ${writes.join('')}`, { junit: '.' });
+  expect(finding?.verdict).toBe(verdict);
+});
+
+it.each([
+  [{}, 'unknown'],
+  [{ 'expected-error': '^exit code 1$' }, 'pass'],
+])('with %j, the verdict on a command that fails silently is %s', async (fields, verdict) => {
+  expect((await runSuite('', fields)).finding?.verdict).toBe(verdict);
+});
+
+it('does not excuse a command whose first failures are cut off', async () => {
+  const { finding } = await runSuite(
+    "console.error(`${'x'.repeat(999)}\\n`.repeat(9000), 'read ECONNRESET')",
+    {},
+  );
+  expect(finding).toMatchObject({ verdict: 'unknown', detail: expect.stringContaining('too long') });
 });
 
 it('refuses the fields of a command without a command', async () => {

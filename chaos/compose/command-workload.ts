@@ -22,7 +22,7 @@ const MAX_VARIABLE_CHARS = 32_000;
 /** The fields of a target file that concern its command. The paths are absolute. */
 export interface CommandOptions extends FailurePatterns {
   readonly cwd: string;
-  /** The JUnit XML file that the command writes, if there is one. */
+  /** The JUnit XML file that the command writes, or a directory of such files. */
   readonly junitFile?: string | undefined;
 }
 
@@ -51,15 +51,26 @@ async function runCommand(
   signal: AbortSignal,
 ): Promise<InvocationResult> {
   const { cwd, junitFile } = options;
-  const readFailedTestCases = junitFile === undefined ? null : await watchJunitReport(junitFile);
-  const { exitCode, output } = await runShellCommand(command, { cwd, env, signal });
+  const readReportedTests = junitFile === undefined ? null : await watchJunitReport(junitFile);
+  const { exitCode, output, isOutputCut } = await runShellCommand(command, { cwd, env, signal });
   if (exitCode === 0) return { outcome: 'ok', value: true };
 
-  const failedTestCases = (await readFailedTestCases?.()) ?? [];
-  const { kind, quote } = classifyCommandFailure(output, failedTestCases, options);
+  // The user's patterns can match the exit code, which is all that a silent command reports.
+  const exitText = `exit code ${exitCode ?? KILLED_EXIT_CODE}`;
+  const reportedTests = (await readReportedTests?.()) ?? [];
+  const failure = classifyCommandFailure(output.trim() === '' ? exitText : output, reportedTests, options);
+
+  let { kind, quote } = failure;
+  if (kind === 'expected' && isOutputCut && reportedTests.length === 0) {
+    kind = 'undecided';
+    quote = 'the output was too long to examine all failed tests, so let the command write a JUnit report';
+  }
+  // A command that the lab has ended reports nothing about the system, unless it had already seen a wrong value.
+  if (kind === 'undecided' && signal.aborted) kind = 'expected';
+
   const value: FailedCommandOutput = { failure: kind };
   // The outcome is `info`, because a failed command may still have changed the system.
-  return { outcome: 'info', value, error: `exit code ${exitCode ?? KILLED_EXIT_CODE}: ${quote}`.trim() };
+  return { outcome: 'info', value, error: quote === exitText ? quote : `${exitText}: ${quote}` };
 }
 
 function createEnvironment(cluster: Cluster, { url, id, setup }: Invocation['context']): NodeJS.ProcessEnv {
@@ -67,6 +78,8 @@ function createEnvironment(cluster: Cluster, { url, id, setup }: Invocation['con
     ...process.env,
     // `node --test` sets this variable for its tests. A command that inherits it would skip its own tests.
     NODE_TEST_CONTEXT: undefined,
+    // Some reporters append to this file in every run, which would bury the verdict of the lab.
+    GITHUB_STEP_SUMMARY: undefined,
     ...createPortVariables(cluster),
     LAB_URL: String(url),
     LAB_ID: String(id),

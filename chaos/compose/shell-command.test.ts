@@ -14,7 +14,7 @@ function runScript(script: string, signal = new AbortController().signal) {
 
 it('returns the exit code and the output', async () => {
   const result = await runScript(`console.error('failed'); process.exitCode = 7;`);
-  expect(result).toEqual({ exitCode: 7, output: 'failed\n' });
+  expect(result).toEqual({ exitCode: 7, output: 'failed\n', isOutputCut: false });
 });
 
 it('ends the children of the shell when it is aborted', async () => {

@@ -6,8 +6,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
 
-/** Test runners print long summaries after their failure messages. This estimate leaves room for both. */
-const MAX_OUTPUT_CHARS = 500_000;
+/** pytest prints about 25,000 characters for one refused connection, so this leaves room for 300 such tests. */
+const MAX_OUTPUT_CHARS = 8_000_000;
 const IS_WINDOWS = process.platform === 'win32';
 /** How long the lab waits on Windows for the last output of a shell that has exited. */
 const WINDOWS_OUTPUT_WAIT_MS = 500;
@@ -22,8 +22,10 @@ interface ShellCommandOptions {
 interface ShellCommandResult {
   /** The shell's exit code, or null if a signal ended the shell. */
   readonly exitCode: number | null;
-  /** The last 500,000 characters of the combined standard output and standard error. */
+  /** The combined standard output and standard error. */
   readonly output: string;
+  /** Whether the output was too long, so that its beginning is missing. */
+  readonly isOutputCut: boolean;
 }
 
 /** Runs the command, and resolves when it has ended and its output is closed. */
@@ -42,9 +44,16 @@ export async function runShellCommand(
     stdio: ['ignore', 'pipe', 'pipe'],
   });
 
-  let output = '';
+  const chunks: string[] = [];
+  let keptChars = 0;
+  let isOutputCut = false;
   const appendOutput = (chunk: string): void => {
-    output = (output + chunk).slice(-MAX_OUTPUT_CHARS);
+    chunks.push(chunk);
+    keptChars += chunk.length;
+    while (keptChars > MAX_OUTPUT_CHARS) {
+      keptChars -= chunks.shift()?.length ?? 0;
+      isOutputCut = true;
+    }
   };
   for (const stream of [shell.stdout, shell.stderr]) stream.setEncoding('utf8').on('data', appendOutput);
 
@@ -64,7 +73,7 @@ export async function runShellCommand(
   } finally {
     abortListener[Symbol.dispose]();
   }
-  return { exitCode: shell.exitCode, output };
+  return { exitCode: shell.exitCode, output: chunks.join(''), isOutputCut };
 }
 
 function killProcessGroup({ pid }: ChildProcess): void {

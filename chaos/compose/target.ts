@@ -148,7 +148,9 @@ const TargetFields = z.strictObject({
   'expected-error': Pattern.optional().describe(
     "a pattern for the command's failures that may happen during a fault",
   ),
-  junit: FilePath.optional().describe('the path of the JUnit XML file that the command writes'),
+  junit: FilePath.optional().describe(
+    'the path of the JUnit XML file that the command writes, or of a directory of such files',
+  ),
   protocols: z
     .array(FilePath)
     .max(10)

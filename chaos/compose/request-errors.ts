@@ -1,0 +1,47 @@
+/** Recognises the errors that a client normally gets while a service is down, slow or cut off. */
+
+const CONNECTION_ERRORS = [
+  /\bE(?:CONN(?:RESET|REFUSED|ABORTED)|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)\b/,
+  /\bUND_ERR_|\bERR_(?:CONNECTION_|EMPTY_RESPONSE)|Connect(?:ion)?(?:Reset|Refused)?(?:Error|Exception)/,
+  /connection (?:\w+ ){0,2}(?:reset|refused|terminated|closed|lost|aborted|broken)|(?:terminating|lost|bad) connection/,
+  /socket hang up|other side closed|closed (?:the )?connection|broken pipe|fetch failed|failed to fetch/,
+  /TypeError: terminated|Error: aborted$|unexpected EOF|: EOF$|": EOF|(?:server|remote) ?disconnected|IncompleteRead/,
+  /no route to host|no such host|name or service not known|empty reply from server|failed to connect to/,
+  /httpx\.(?:Read|Write|RemoteProtocol)Error|NoHttpResponseException|header parser received no bytes/,
+  /Communications link failure|I\/O error occurred while sending|MaxRetriesPerRequestError/,
+];
+
+const TIMEOUTS = [
+  // Playwright also reports a timeout if a page keeps showing a wrong value. That is an assertion.
+  /timed out(?! \d+ms waiting for expect)|Timeout(?:Error|Exception)|(?:exceeded|due to) timeout/,
+  /timeout (?:of )?(?:\d+ ?ms )?(?:exceeded|expired)|deadline exceeded|httpx\.\w+Timeout|Failed: Timeout\b/,
+  /(?:i\/o|read|request|query|statement|connect|connection) timeout/,
+];
+
+const ERROR_RESPONSES = [
+  /Internal Server Error|Bad Gateway|Service Unavailable|Gateway Time-?out|Too Many Requests/,
+  /\b(?:HTTP(?:\/[\d.]+)?|status(?:[ _]?code)?|responded with)["']?(?: of| was| is|:|=)? ?(?:5\d\d|429)\b/,
+  /(?:Response \[|returned error: )(?:5\d\d|429)\b|\b14 UNAVAILABLE\b|StatusCode\.UNAVAILABLE|code = Unavailable/,
+  // A test has parsed the body of an error response as JSON. That body is empty, or is a proxy's HTML page.
+  /Unexpected end of JSON input|Unexpected token '<'|Expecting value: line 1 column 1 |invalid character '<'/,
+];
+
+/** The errors that the lab injects, their consequences, and the errors of a server that stops or starts. */
+const DATABASE_ERRORS = [
+  /deadlock (?:detected|found)|could not serialize access|canceling statement due to|query execution was interrupted/,
+  /in a read-only transaction|with the --read-only option|current transaction is aborted/,
+  /too many (?:clients|connections)|max number of clients reached/,
+  /write against a read only replica|is loading the dataset|Transaction discarded because of previous errors/,
+  /server has gone away|database system is (?:starting up|shutting down|in recovery)/,
+];
+
+const REQUEST_ERROR = new RegExp(
+  [...CONNECTION_ERRORS, ...TIMEOUTS, ...ERROR_RESPONSES, ...DATABASE_ERRORS]
+    .map(({ source }) => source)
+    .join('|'),
+  'im',
+);
+
+export function mentionsRequestError(text: string): boolean {
+  return REQUEST_ERROR.test(text);
+}
