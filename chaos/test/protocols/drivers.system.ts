@@ -146,7 +146,8 @@ describe.each(SQL_DRIVERS)('$driver', ({ driver, server, connect }) => {
     const client = await connectThrough(link);
     const insert = (ref: string) => client.query('insert into orders (ref) values (?)', [ref]);
     await client.query('begin');
-    await insert('earlier');
+    // In PostgreSQL, a transaction that has written cannot turn out to be read-only.
+    if (!isPostgresql || error !== 'read-only') await insert('earlier');
 
     link.inject({ error, request: 'INSERT INTO orders' });
     await expect(insert('failed')).rejects.toThrow(message);
@@ -162,7 +163,7 @@ describe.each(SQL_DRIVERS)('$driver', ({ driver, server, connect }) => {
     const client = await connectThrough(link);
     link.inject({ error: 'serialization-failure', request: 'COMMIT after INSERT INTO orders' });
 
-    await client.query('begin');
+    await client.query(isPostgresql ? 'begin isolation level serializable' : 'begin');
     await client.query("insert into orders (ref) values ('failed')");
     await expect(client.query('commit')).rejects.toThrow(/serialize|Deadlock/);
     await client.query("insert into orders (ref) values ('later')");
@@ -250,6 +251,24 @@ it('leaves a transaction aborted if its BEGIN is in the same query as the cancel
 
   await expect(client.query('begin; select 1')).rejects.toMatchObject({ code: '57014' });
   await expect(client.query('select 1')).rejects.toMatchObject({ code: '25P02' });
+});
+
+it('injects a serialization failure only at the isolation levels at which PostgreSQL has one', async () => {
+  const link = await openLink(ports.postgresql);
+  const client = keep(await connectPg(link.port));
+  await client.query('create temporary table stock (count int)');
+  link.inject({ error: 'serialization-failure', first: 'all' });
+
+  for (const text of [
+    'begin',
+    'update stock set count = 0',
+    'commit',
+    'begin isolation level repeatable read',
+  ])
+    await client.query(text);
+
+  await expect(client.query('update stock set count = 0')).rejects.toThrow('concurrent update');
+  await expect(client.query('update stock set count = 0')).rejects.toMatchObject({ code: '25P02' });
 });
 
 it('neither injects a deadlock into an XA transaction, nor takes its rollback for a commit', async () => {

@@ -16,6 +16,8 @@ import type {
   ServerFrame,
   WireProtocol,
 } from '../../../core/wire-protocol.ts';
+import { TransactionTracker } from './postgresql-transaction.ts';
+import type { StatementError, StatementSource } from './postgresql-transaction.ts';
 import { createExecutions, parseSql, PreparedStatements, SqlRequestNamer, TransactionWrites } from './sql.ts';
 import type { SqlExecution, SqlStatement } from './sql.ts';
 
@@ -103,6 +105,7 @@ const ERRORS = {
     '40001',
     'could not serialize access due to read/write dependencies among transactions',
   ],
+  'concurrent-update': ['40001', 'could not serialize access due to concurrent update'],
   cancelled: ['57014', 'canceling statement due to statement timeout'],
   'read-only': ['25006', 'cannot execute this statement in a read-only transaction'],
   loading: ['57P03', 'the database system is starting up'],
@@ -115,6 +118,8 @@ interface Message {
   readonly type: string;
   readonly body: Buffer;
 }
+
+type Execution = SqlExecution & StatementSource;
 
 /** A request whose response has not ended yet. */
 interface Exchange {
@@ -132,6 +137,7 @@ class PostgresqlParser implements ConnectionParser {
   readonly #preparedStatements = new PreparedStatements<string>();
   readonly #namer = new SqlRequestNamer();
   readonly #transactionWrites = new TransactionWrites();
+  #transactionTracker = new TransactionTracker();
   #phase: 'startup' | 'encryption' | 'messages' = 'startup';
 
   parseClientData(data: Buffer): ClientFrame | null {
@@ -182,8 +188,12 @@ class PostgresqlParser implements ConnectionParser {
         this.#transactionWrites.discardInserts();
         return frame;
       case SERVER_MESSAGES.readyForQuery: {
-        const isIdle = body.toString('latin1') === 'I';
-        return { ...this.#endExchange(length), writes: isIdle ? this.#transactionWrites.commit() : [] };
+        const status = body.toString('latin1');
+        if (this.#exchanges.length === 1) this.#transactionTracker.setStatus(status);
+        return {
+          ...this.#endExchange(length),
+          writes: status === 'I' ? this.#transactionWrites.commit() : [],
+        };
       }
       // During a COPY, the server ignores each Sync, so requests and responses no longer correspond.
       case SERVER_MESSAGES.copyIn:
@@ -207,6 +217,7 @@ class PostgresqlParser implements ConnectionParser {
     }
 
     this.#phase = 'messages';
+    this.#transactionTracker = new TransactionTracker(data.toString('utf8', STARTUP_HEADER_BYTES, length));
     const errors = {
       loading: () => ({ finalResponse: formatError('FATAL', 'loading') }),
       'too-many-connections': () => ({ finalResponse: formatError('FATAL', 'too-many-connections') }),
@@ -226,6 +237,7 @@ class PostgresqlParser implements ConnectionParser {
 
     const { executions, impliedText } = this.#listExecutions(messages);
     const isSynchronized = SYNCHRONIZING_MESSAGES.includes(lastType);
+    const errors = this.#followExecutions(executions);
 
     const openExchange = this.#exchanges.at(-1);
     if (openExchange?.awaitsSync === true) {
@@ -242,23 +254,22 @@ class PostgresqlParser implements ConnectionParser {
     let request: ParsedRequest | undefined = isPreparation
       ? { name: 'PREPARE', kind: 'handshake' }
       : undefined;
-    if (description !== null)
-      request = { ...description, impliedText, errors: isSynchronized ? this.#listErrors(statements) : {} };
+    if (description !== null) request = { ...description, impliedText, errors: isSynchronized ? errors : {} };
 
     const isSimpleQuery = lastType === CLIENT_MESSAGES.query;
     this.#exchanges.push({ request, executions, awaitsSync: !isSynchronized, isSimpleQuery });
     return request;
   }
 
-  #listExecutions(messages: readonly Message[]): { executions: SqlExecution[]; impliedText: string } {
-    const executions: SqlExecution[] = [];
-    const executionsByPortal = new Map<string, readonly SqlExecution[]>();
+  #listExecutions(messages: readonly Message[]): { executions: Execution[]; impliedText: string } {
+    const executions: Execution[] = [];
+    const executionsByPortal = new Map<string, readonly Execution[]>();
     let impliedText = '';
 
     for (const { type, body } of messages) {
       if (type === CLIENT_MESSAGES.query) {
         const [text = ''] = readStrings(body, 1).strings;
-        executions.push(...createExecutions(parseSql(text, 'postgresql'), text));
+        executions.push(...createExecutionsWithText(parseSql(text, 'postgresql'), text));
       } else if (type === CLIENT_MESSAGES.parse) {
         const [name = '', text = ''] = readStrings(body, 2).strings;
         this.#preparedStatements.set(name, text, parseSql(text, 'postgresql'));
@@ -266,13 +277,14 @@ class PostgresqlParser implements ConnectionParser {
         const { strings: names, rest: parameters } = readStrings(body, 2);
         const [portalName = '', statementName = ''] = names;
         const { text, statements } = this.#preparedStatements.get(statementName);
-        executionsByPortal.set(portalName, createExecutions(statements, text, parameters));
+        executionsByPortal.set(portalName, createExecutionsWithText(statements, text, parameters));
         impliedText ||= text;
       } else if (type === CLIENT_MESSAGES.execute) {
         const [portalName = ''] = readStrings(body, 1).strings;
         // A portal that an earlier request has bound belongs to a cursor, whose further rows are fetched.
         executions.push(
-          ...(executionsByPortal.get(portalName) ?? createExecutions(parseSql('FETCH', 'postgresql'))),
+          ...(executionsByPortal.get(portalName) ??
+            createExecutionsWithText(parseSql('FETCH', 'postgresql'), '')),
         );
       } else if (type === CLIENT_MESSAGES.close && body.toString('latin1', 0, 1) === 'S') {
         this.#preparedStatements.delete(readStrings(body.subarray(1), 1).strings[0] ?? '');
@@ -281,29 +293,34 @@ class PostgresqlParser implements ConnectionParser {
     return { executions, impliedText };
   }
 
-  /** The error occurs in the first statement after a BEGIN, so the server skips all further statements. */
-  #listErrors(statements: readonly SqlStatement[]): NonNullable<ParsedRequest['errors']> {
-    const beginsTransaction = statements[0]?.type === 'begin';
-    const failingType = statements[beginsTransaction ? 1 : 0]?.type;
+  /**
+   * Passes a request's statements to the tracker, and returns the errors of the request. An error occurs in the first
+   * statement after a BEGIN, so the server skips all further statements.
+   */
+  #followExecutions(executions: readonly Execution[]): NonNullable<ParsedRequest['errors']> {
+    const beginsTransaction = executions[0]?.statement.type === 'begin';
+    const failingExecution = executions[beginsTransaction ? 1 : 0];
+
+    let possibleErrors: readonly StatementError[] = [];
+    for (const execution of executions) {
+      if (execution === failingExecution) possibleErrors = this.#transactionTracker.listErrors(execution);
+      this.#transactionTracker.addStatement(execution);
+    }
 
     // A commit that fails ends its transaction. Any other error leaves the transaction open, but aborted.
-    const substitutes = failingType === 'commit' ? ['ROLLBACK'] : [FAILING_STATEMENT];
+    const substitutes = failingExecution?.statement.type === 'commit' ? ['ROLLBACK'] : [FAILING_STATEMENT];
     if (beginsTransaction) substitutes.unshift('BEGIN');
-    const createInjector = (error: keyof typeof ERRORS) => (): ErrorInjection => ({
+    const createInjector = (error: StatementError) => (): ErrorInjection => ({
       substitute: serializeStatements(substitutes),
       // The server's own ReadyForQuery tells the client the true state of the transaction.
       createResponse: (readyForQuery) => Buffer.concat([formatError('ERROR', error), readyForQuery]),
     });
-
-    const commitErrors = { 'serialization-failure': createInjector('serialization-failure') };
-    if (failingType === 'commit') return commitErrors;
-    const readErrors = {
-      ...commitErrors,
-      deadlock: createInjector('deadlock'),
-      cancelled: createInjector('cancelled'),
-    };
-    if (failingType === 'read') return readErrors;
-    return failingType === 'write' ? { ...readErrors, 'read-only': createInjector('read-only') } : {};
+    return Object.fromEntries(
+      possibleErrors.map((error) => [
+        error === 'concurrent-update' ? 'serialization-failure' : error,
+        createInjector(error),
+      ]),
+    );
   }
 
   /** @param tag The server's summary of the statement, such as `INSERT 0 1`, which ends with the number of rows. */
@@ -322,6 +339,14 @@ class PostgresqlParser implements ConnectionParser {
     const request = this.#exchanges.shift()?.request;
     return request === undefined ? { length } : { length, request, isLast: true };
   }
+}
+
+function createExecutionsWithText(
+  statements: readonly SqlStatement[],
+  text: string,
+  ...parameters: readonly Buffer[]
+): readonly Execution[] {
+  return createExecutions(statements, text, ...parameters).map((execution) => ({ ...execution, text }));
 }
 
 /** Returns the length of the messages that a client sends together, or null if the last of them has not arrived. */

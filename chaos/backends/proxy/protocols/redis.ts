@@ -1,13 +1,11 @@
 /**
  * Parses the wire protocol of Redis (RESP2 and RESP3). A request is one command, and its response is one value.
  *
- * The drivers' decoders do not reveal where a value ends, so this file finds the ends itself. The table that says which
- * commands write is that of ioredis.
+ * The drivers' decoders do not reveal where a value ends, so this file finds the ends itself.
  *
  * @see https://redis.io/docs/latest/develop/reference/protocol-spec/
  */
 import { createHash } from 'node:crypto';
-import { exists, hasFlag } from '@ioredis/commands';
 import type {
   ClientFrame,
   ConnectionParser,
@@ -17,6 +15,7 @@ import type {
   ServerFrame,
   WireProtocol,
 } from '../../../core/wire-protocol.ts';
+import { classifyCommand } from './redis-commands.ts';
 
 export const redis: WireProtocol = {
   name: 'Redis',
@@ -43,8 +42,6 @@ const MAX_KEPT_ELEMENTS = 3;
 const CONTAINER_COMMANDS = new Set(
   'acl client cluster command config function memory object pubsub script sentinel xgroup xinfo'.split(' '),
 );
-const SCRIPT_COMMANDS = new Set(['eval', 'evalsha', 'fcall']);
-const HANDSHAKE_COMMANDS = new Set(['auth', 'hello']);
 /** These commands end a transaction, or are valid in any state, so the proxy does not make them fail. */
 const TRANSACTION_COMMANDS = new Set(['multi', 'exec', 'discard', 'watch', 'unwatch', 'quit', 'reset']);
 /** After these commands, the responses no longer correspond to the requests. */
@@ -101,7 +98,7 @@ class RedisParser implements ConnectionParser {
     const name = nameCommand(command, firstArgument);
     if (STREAMING_COMMANDS.has(name)) return { length, endsProtocol: true };
 
-    const kind = classifyCommand(command);
+    const kind = classifyCommand(command, name);
     const request = { name, kind, errors: this.#listErrors(command, kind) };
     const namesChannels = SUBSCRIPTION_PATTERN.test(command) && count > 1;
     this.#exchanges.push({ request, command, lastChannel: namesChannels ? String(lastElement) : null });
@@ -161,14 +158,6 @@ function nameCommand(command: string, firstArgument: Buffer): string {
   const words = CONTAINER_COMMANDS.has(command) ? [command, String(firstArgument)] : [command];
   const isWord = (text: string): boolean => /^[a-z][\w.-]{0,39}$/i.test(text);
   return isWord(command) ? words.filter(isWord).join(' ').toUpperCase() : 'unknown command';
-}
-
-function classifyCommand(command: string): RequestKind {
-  if (HANDSHAKE_COMMANDS.has(command)) return 'handshake';
-  if (SCRIPT_COMMANDS.has(command) || command === 'exec') return 'write';
-  if (!exists(command)) return 'other';
-  if (hasFlag(command, 'write')) return 'write';
-  return hasFlag(command, 'readonly') ? 'read' : 'other';
 }
 
 /** Finds the end of one value after another. It remembers its progress, so that a long array is scanned only once. */
