@@ -30,7 +30,7 @@ import { setUpProject } from './setup.ts';
  * How long a recovery may take if no claim sets a limit. This is a generous estimate, because a timeout should indicate
  * a broken target and not a slow machine.
  */
-const DEFAULT_RECOVERY_LIMIT_MS = 60_000;
+export const DEFAULT_RECOVERY_LIMIT_MS = 60_000;
 /** A recovery shows only in calls that begin after it, so the default limit grows by this many of the slowest calls. */
 const CALLS_PER_RECOVERY = 3;
 /** The default stable time. This is also a generous estimate. */

@@ -41,8 +41,9 @@ describe('the draft for a project', () => {
     expect(target).toMatchObject({
       name: 'my-shop',
       steady: { http: 'GET /up' },
-      claims: { recovery: '90s' },
     });
+    // A drafted limit would replace the longer one that a sweep allows after a long fault.
+    expect(target).not.toHaveProperty('claims');
     expect(target.services).toEqual({
       db: { replicas: 1, ports: { postgres: 5432 } },
       web: { replicas: 1, ports: { client: 5000 } },

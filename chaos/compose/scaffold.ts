@@ -13,6 +13,7 @@ import { MAX_NODES } from '../core/fault-spec.ts';
 import { BadFileError, MAX_DURATION_MS, readText, toPortablePath } from '../core/util/files.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
+import { DEFAULT_RECOVERY_LIMIT_MS } from './recovery-workload.ts';
 import { START_LIMIT_MS } from './cluster.ts';
 import { observeProject } from './observation.ts';
 import type { Observation, ObservationOptions } from './observation.ts';
@@ -71,15 +72,9 @@ const ROLE_BY_PORT: Readonly<Record<number, string>> = {
   27_017: 'mongodb',
 };
 
-/** The drafted time limits allow this multiple of the time that the project took to start. */
+/** The drafted `start-limit` allows this multiple of the time that the project took to start. */
 const STARTUP_SAFETY_FACTOR = 2;
-const MIN_RECOVERY_BUDGET_MS = 30_000;
-/** The drafted recovery budget is rounded up to a multiple of this time. */
-const RECOVERY_BUDGET_STEP_MS = 10_000;
 const MAX_TARGET_NAME_CHARS = 40;
-
-/** Matches a duration as compose writes it, such as `1m30s`, and captures the hours, minutes and seconds. */
-const COMPOSE_DURATION = /^(?:(\d+)h)?(?:(\d+)m(?!s))?(?:([\d.]+)s)?/;
 
 const NO_PORT_MESSAGE =
   'no service in the compose file declares a port. Add `expose` to the service that ' +
@@ -97,7 +92,7 @@ const STEADY_PROBE_HEADER = `#   steady   should fail when your users would noti
 `;
 const SCENARIO_HEADER = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.
 # Each step waits until the system has recovered from the previous step. With \`at: 3s\`, steps may overlap.
-# To limit outages, add: claims: { availability: 5s }
+# To limit outages, add: claims: { availability: 5s, recovery: 30s }
 `;
 
 /**
@@ -220,7 +215,7 @@ export function draftTargetAndScenario(
     name: toTargetName(project),
     services: Object.fromEntries(serviceEntries),
     ...draftClientFields(entryPoint, project),
-    ...draftTimeLimitFields(knowledge),
+    ...draftStartLimit(knowledge),
   };
   warnIfProbeIsRedirected(target.steady, reportProgress);
 
@@ -438,21 +433,14 @@ function draftClientFields({ service, port }: EntryPoint, project: Project) {
   return { clients: { port: 'client' }, steady: { connect: true } };
 }
 
-/** Drafts the claim `recovery`, and also a `start-limit` if the project started too slowly for the default limit. */
-function draftTimeLimitFields(knowledge: ProjectKnowledge) {
-  // If the project was not started, the longest `start_period` of a health check serves as the estimate. That period is
-  // already an upper limit, so it gets no safety factor.
-  const allowedStartupMs =
-    knowledge.startupMs === undefined
-      ? getLongestStartPeriodMs(knowledge.services)
-      : STARTUP_SAFETY_FACTOR * knowledge.startupMs;
-
-  const needsLongerStartLimit = wasProjectStarted(knowledge) && allowedStartupMs > START_LIMIT_MS;
-  const startLimitField = needsLongerStartLimit ? { 'start-limit': formatSeconds(allowedStartupMs) } : {};
-
-  const roundedStartupMs = Math.ceil(allowedStartupMs / RECOVERY_BUDGET_STEP_MS) * RECOVERY_BUDGET_STEP_MS;
-  const recoveryBudgetMs = Math.max(MIN_RECOVERY_BUDGET_MS, roundedStartupMs);
-  return { ...startLimitField, claims: { recovery: formatSeconds(recoveryBudgetMs) } };
+/**
+ * Drafts a `start-limit` if the project started too slowly for the default limit of a recovery, which that field also
+ * raises. The claim `recovery` is left to the user, because no measurement shows how long it may take after any fault.
+ */
+function draftStartLimit({ startupMs = 0 }: ProjectKnowledge) {
+  const allowedStartupMs = STARTUP_SAFETY_FACTOR * startupMs;
+  if (allowedStartupMs <= DEFAULT_RECOVERY_LIMIT_MS) return {};
+  return { 'start-limit': formatSeconds(Math.max(START_LIMIT_MS, allowedStartupMs)) };
 }
 
 /** Drafts a scenario that kills each listed service, and then cuts off each dependency from the network. */
@@ -537,16 +525,6 @@ function collectSecrets({ services }: Project): Secrets {
   const secrets = new Secrets();
   secrets.registerFromSettings(services);
   return secrets;
-}
-
-/** Returns the longest `start_period` among the services' health checks, or 0 if no service has one. */
-function getLongestStartPeriodMs(services: readonly SurveyedService[]): number {
-  const periodsMs = services.map((surveyedService) => {
-    const startPeriod = surveyedService.settings.healthcheck?.start_period ?? '';
-    const [, hours = 0, minutes = 0, seconds = 0] = COMPOSE_DURATION.exec(startPeriod) ?? [];
-    return (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000;
-  });
-  return Math.max(0, ...periodsMs);
 }
 
 /** Formats a duration for a target file, such as `30s`. The result is rounded up, and capped at the maximum. */
