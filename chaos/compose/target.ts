@@ -18,12 +18,13 @@ import { z } from 'zod';
 import { loadProtocols } from '../backends/proxy/protocols/index.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
 import { MAX_NODES } from '../core/fault-spec.ts';
+import { requireTimeUnits } from '../core/scenario/time-units.ts';
 import { isTcp, getPortNumber } from '../core/util/port.ts';
 import { createProbeAdapter, AdapterProbes } from './adapter.ts';
 import type { Adapter } from '../workloads/adapter/adapter-types.ts';
 import { DATA_CHECKERS } from '../workloads/adapter/index.ts';
 import { CLAIM_SCHEMAS, Claims, ClaimExceptions, VariableValues } from './claims.ts';
-import { BadFileError, Duration, Name, parseText, readText } from '../core/util/files.ts';
+import { BadFileError, Duration, Name, parseSettings, readText } from '../core/util/files.ts';
 import { importUserModule } from '../workloads/custom/module.ts';
 import type { UserFunctions, UserModule } from '../workloads/custom/module.ts';
 import type { MissingCapabilities } from './missing-capabilities.ts';
@@ -34,6 +35,11 @@ import { fillTemplate, findTemplateProblems } from './template.ts';
 import type { Variables } from './template.ts';
 
 const FilePath = z.string().min(1).max(1_000);
+
+const FailurePattern = Pattern.refine(
+  ({ source }) => !source.includes('\b'),
+  'in double quotes, \\b is a backspace. Put the pattern in single quotes',
+);
 
 const MAX_PORT = 65_535;
 const INVALID_PORT_MESSAGE = 'must be a port from 1 to 65535, like 8080 or 7946/udp';
@@ -144,8 +150,10 @@ const TargetFields = z.strictObject({
     .max(2_000)
     .optional()
     .describe('a shell command that one client runs repeatedly as the workload'),
-  assertion: Pattern.optional().describe("a pattern for the command's failures that are bugs of the system"),
-  'expected-error': Pattern.optional().describe(
+  assertion: FailurePattern.optional().describe(
+    "a pattern for the command's failures that are bugs of the system",
+  ),
+  'expected-error': FailurePattern.optional().describe(
     "a pattern for the command's failures that may happen during a fault",
   ),
   junit: FilePath.optional().describe(
@@ -219,7 +227,7 @@ export async function readTargetDescription(
     protocols,
     gate,
     ...fields
-  } = parseText(source, TargetFile, file);
+  } = parseSettings(source, requireTimeUnits(TargetFile, CLAIM_SCHEMAS), file);
 
   // Relative paths in a target file are relative to the directory of that file.
   const locate = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(file), name);
@@ -227,7 +235,7 @@ export async function readTargetDescription(
 
   // The file is validated a second time here, because some rules depend on whether the module exports an adapter.
   const userModule = moduleFile === undefined ? null : await importUserModule(toAbsolutePath(moduleFile));
-  if (userModule !== null) parseText(source, createTargetFileSchema(userModule.adapter !== null), file);
+  if (userModule !== null) parseSettings(source, createTargetFileSchema(userModule.adapter !== null), file);
 
   const moduleAdapter = userModule?.adapter ?? null;
   const adapter = adapterProbes === undefined ? moduleAdapter : createProbeAdapter(adapterProbes);

@@ -3,14 +3,18 @@
  * accepted, each with a reason. Only what the baseline does not cover keeps a sweep from passing.
  */
 import { z } from 'zod';
-import { parseText, readText } from '../core/util/files.ts';
+import { listCheckers } from '../core/run/history-evaluator.ts';
+import { collectClaimSchemas } from '../core/scenario/file.ts';
+import type { TargetSchema } from '../core/scenario/target-schema.ts';
+import { parseSettings, readText } from '../core/util/files.ts';
 import { toWildcardSource } from '../core/util/wildcard.ts';
 import { isBug } from './state.ts';
 import type { FailureEvidence, SweepFinding } from './state.ts';
-import { getTrialKey } from './trials.ts';
+import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
 
-const Text = z.string().trim().min(1).max(2_000);
+const Text = z.string('must be a text. Put it in quotes if it contains a colon').trim().min(1).max(2_000);
+const PointName = Text.transform(normalizePointName);
 const REASON_PLACEHOLDER = 'WHY';
 const Reason = Text.refine((reason) => reason !== REASON_PLACEHOLDER, 'must say why this is accepted');
 
@@ -18,7 +22,7 @@ const AcceptedFinding = z.strictObject({
   /** The name of the check that fails. */
   check: Text,
   /** The names of the fault points. A `*` matches any text. */
-  points: z.array(Text).min(1),
+  points: z.array(PointName).min(1),
   /** The names of the faults at those points. Default: all faults. */
   faults: z.array(Text).min(1).optional(),
   reason: Reason,
@@ -27,7 +31,7 @@ export type AcceptedFinding = z.infer<typeof AcceptedFinding>;
 
 type FailedChecks = Pick<FailureEvidence, 'checker' | 'otherCheckers'>;
 
-const UnreachedPoint = z.strictObject({ point: Text, reason: Reason });
+const UnreachedPoint = z.strictObject({ point: PointName, reason: Reason });
 
 /** In YAML, a list whose last entry was removed becomes null. */
 const BaselineFile = z.strictObject(
@@ -48,10 +52,30 @@ export class Baseline {
     this.unreachedPoints = (unreached ?? []).map(({ point }) => point);
   }
 
-  /** @throws BadFileError if the file cannot be read, or is invalid. */
-  static read(file: string): Baseline {
+  /** @throws BadFileError if the file cannot be read, is invalid, or names a check or a fault that the target lacks. */
+  static read(file: string, target: Pick<TargetSchema, 'workloads' | 'faults'>): Baseline {
+    const standardCheckers = listCheckers(target, { claims: {}, exceptions: {} }).map(({ name }) => name);
+    const checks = [...new Set([...Object.keys(collectClaimSchemas(target)), ...standardCheckers])];
+    const faults = new SweepVariants(target.faults).all.map(({ name }) => name);
+
+    const schema = BaselineFile.superRefine(({ findings }, context) => {
+      const requireName = (
+        kind: string,
+        name: string,
+        names: readonly string[],
+        path: PropertyKey[],
+      ): void => {
+        const message = `there is no ${kind} ${name}. Use one of ${names.join(', ')}`;
+        if (!names.includes(name)) context.addIssue({ code: 'custom', path: ['findings', ...path], message });
+      };
+      for (const [index, entry] of (findings ?? []).entries()) {
+        requireName('check', entry.check, checks, [index, 'check']);
+        for (const fault of entry.faults ?? []) requireName('fault', fault, faults, [index, 'faults']);
+      }
+    });
+
     // A file that has only comments is an empty baseline.
-    return new Baseline(parseText(readText(file), BaselineFile.nullable(), file) ?? {});
+    return new Baseline(parseSettings(readText(file), schema.nullable(), file) ?? {});
   }
 
   /** Returns whether any entry allows a failure in this trial. */
@@ -87,6 +111,14 @@ export class Baseline {
     const acceptedFindings = findings.filter((finding) => this.accepts(finding));
     return new Set(acceptedFindings.flatMap(listFailedTrials).map(getTrialKey));
   }
+}
+
+/** Few keyboards have the arrow of a point's name. Only the part before the first colon can have that arrow. */
+export function normalizePointName(name: string): string {
+  return name
+    .normalize()
+    .replaceAll(/\p{Zs}/gu, ' ')
+    .replace(/^([^:]*?) *(?:[-–—=]+>|[→⟶⇒➔➜]) */, '$1 → ');
 }
 
 /** Lists the trials that cause a finding. Before it has been reproduced, any of its suspects may be the cause. */

@@ -2,6 +2,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseXml } from '@rgrove/parse-xml';
+import { COMMON_WORKLOADS } from '../compose/claims.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { newDirectory } from '../test/support/directory.ts';
 import { createSweepState, sweepModel } from '../test/support/sweep-model.ts';
 import type { ProjectModel } from '../test/support/sweep-model.ts';
@@ -224,5 +226,5 @@ function failOnceAt(key: string, checker: string, otherModel: ProjectModel): Pro
 function readBaseline(text: string): Baseline {
   const file = path.join(newDirectory(), 'baseline.yml');
   writeFileSync(file, text);
-  return Baseline.read(file);
+  return Baseline.read(file, { workloads: COMMON_WORKLOADS, faults: BUILT_IN_FAULTS });
 }

@@ -28,7 +28,7 @@ import { formatLabCommand } from '../core/util/program.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { announceWait } from '../core/util/waits.ts';
 import type { CommonScenarioFields } from '../explore/failure-files.ts';
-import { Baseline } from './baseline.ts';
+import { Baseline, normalizePointName } from './baseline.ts';
 import type { SweepCoverage } from './coverage.ts';
 import { formatFindingHeadline, listFindingSteps } from './finding-text.ts';
 import { SweepLimits } from './limits.ts';
@@ -111,7 +111,8 @@ class SweepCommand {
     if (options.allowPartial === true && options.duration === undefined)
       throw new UsageError('--allow-partial lets a sweep pass when its time is over, so it needs --duration');
 
-    this.#baseline = options.baseline === undefined ? new Baseline() : Baseline.read(options.baseline);
+    this.#baseline =
+      options.baseline === undefined ? new Baseline() : Baseline.read(options.baseline, target);
     this.#target = target;
     this.#options = options;
     this.#variants = new SweepVariants(target.faults);
@@ -302,7 +303,10 @@ class SweepCommand {
       state,
       trials: sweep.trials,
       unrecordedServices: sweep.unrecordedServices,
-      acceptedPoints: [...(this.#options.acceptUnreached ?? []), ...this.#baseline.unreachedPoints],
+      acceptedPoints: [
+        ...(this.#options.acceptUnreached ?? []).map(normalizePointName),
+        ...this.#baseline.unreachedPoints,
+      ],
       baseline: this.#baseline,
       // Only the lack of time excuses a trial, and not an error or a start that could not be recorded.
       allowsPartial: this.#options.allowPartial === true && !this.#hasError && sweep.problems.length === 0,

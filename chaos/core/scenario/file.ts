@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import type { RunClaims, RunProperties } from '../history/properties.ts';
-import { Name, parseText, parseValue, readText } from '../util/files.ts';
+import { Name, parseSettings, parseValue, readText } from '../util/files.ts';
 import { groupStepsByRound, MAX_SCHEDULE_STEPS } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../run-context.ts';
@@ -16,6 +16,7 @@ import { createFileStepSchema, planFileSteps, createVerbStepSchema } from './fil
 import type { FileStep } from './file-step.ts';
 import type { Layout, Scenario } from './scenario.ts';
 import type { TargetSchema } from './target-schema.ts';
+import { requireTimeUnits } from './time-units.ts';
 import { defineScenario } from './definition.ts';
 import type { ScenarioDefinition } from './definition.ts';
 import type { TargetWorkload } from '../workload.ts';
@@ -66,7 +67,9 @@ export function readScenarioFile(
   const minSteps = isText ? 1 : 0;
   const schema = createFileSchema(target, createStepListSchema(target, layout, minSteps));
 
-  const content = isText ? parseText(source, schema, file) : parseValue(source, schema, file);
+  const content = isText
+    ? parseSettings(source, requireTimeUnits(schema, collectClaimSchemas(target)), file)
+    : parseValue(source, schema, file);
   const { name, hypothesis, steps: fileSteps, claims, except, seed, ...settings } = content;
   return {
     name,

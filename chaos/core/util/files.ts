@@ -10,6 +10,8 @@ import { isAlias, isMap, isNode, isSeq, LineCounter, parseDocument } from 'yaml'
 import type { Document, YAMLSeq } from 'yaml';
 import { z } from 'zod';
 import { getErrorMessage } from './error-message.ts';
+import { findTextProblems } from './settings-text.ts';
+import type { TextProblem } from './settings-text.ts';
 
 /** This limit is a guess. It is far more than anybody writes by hand. */
 const MAX_FILE_BYTES = 1_048_576;
@@ -17,12 +19,6 @@ const MAX_FILE_BYTES = 1_048_576;
 const MAX_MERGE_DEPTH = 5;
 /** Matches the merge key `<<`, which the YAML parser represents either as a string or as a symbol. */
 const MERGE_KEY_PATTERN = /^(Symbol\()?<</;
-
-interface FileProblem {
-  /** The position of the problem, in characters from the start of the file. */
-  readonly offset: number;
-  readonly message: string;
-}
 
 /** The result of following a path of keys into a YAML document. */
 interface PathMatch {
@@ -75,14 +71,33 @@ export async function importModule(file: string, query = ''): Promise<unknown> {
  * @throws BadFileError if the text is malformed or does not match the schema
  */
 export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): T {
+  return parseYaml(text, schema, file, () => []);
+}
+
+/** Like `parseText`, but for a file that a person has written. It also refuses the usual slips in typing and saving. */
+export function parseSettings<T>(text: string, schema: z.ZodType<T>, file: string): T {
+  // YAML allows CR alone as a line break, but the parser does not know that.
+  return parseYaml(text.replaceAll(/\r(?!\n)/g, '\n'), schema, file, findTextProblems);
+}
+
+function parseYaml<T>(
+  text: string,
+  schema: z.ZodType<T>,
+  file: string,
+  findSlips: typeof findTextProblems,
+): T {
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { lineCounter, merge: true, prettyErrors: false });
-  const createError = (problems: readonly FileProblem[]): BadFileError => {
+  const createError = (problems: readonly TextProblem[]): BadFileError => {
     const lines = problems.map(
       ({ offset, message }) => `${file}:${lineCounter.linePos(offset).line}: ${message}`,
     );
     return new BadFileError(lines.join('\n'));
   };
+
+  // These problems come first, because they explain the others.
+  const textProblems = findSlips(text, document);
+  if (textProblems.length > 0) throw createError(textProblems);
 
   const syntaxProblems = document.errors.map((error) => ({ offset: error.pos[0], message: error.message }));
   if (syntaxProblems.length > 0) throw createError(syntaxProblems);
@@ -119,7 +134,7 @@ export function parseValue<T>(value: unknown, schema: z.ZodType<T>, origin: stri
   throw new BadFileError(lines.join('\n'));
 }
 
-function toFileProblem(issue: z.core.$ZodIssue, document: Document): FileProblem {
+function toFileProblem(issue: z.core.$ZodIssue, document: Document): TextProblem {
   // An issue about unknown keys has the path of the whole mapping. The first unknown key is a more precise location.
   const keyPath =
     issue.code === 'unrecognized_keys' ? [...issue.path, ...issue.keys.slice(0, 1)] : issue.path;
