@@ -14,6 +14,7 @@ import { BadFileError, MAX_DURATION_MS, readText, toPortablePath } from '../core
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { DEFAULT_RECOVERY_LIMIT_MS } from './recovery-workload.ts';
+import { registerProjectValues } from './private-values.ts';
 import { START_LIMIT_MS } from './cluster.ts';
 import { observeProject } from './observation.ts';
 import type { Observation, ObservationOptions } from './observation.ts';
@@ -521,9 +522,9 @@ function isSafeToPublish(text: string, project: Project): boolean {
   return !containsSecret && !text.includes('{{');
 }
 
-function collectSecrets({ services }: Project): Secrets {
-  const secrets = new Secrets();
-  secrets.registerFromSettings(services);
+function collectSecrets(project: Project): Secrets {
+  const secrets = new Secrets(Object.keys(project.services));
+  registerProjectValues(project, secrets);
   return secrets;
 }
 

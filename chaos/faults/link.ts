@@ -106,7 +106,9 @@ const REQUEST_FILTERS = {
     .string()
     .regex(/^([A-Z]+|\*) \/\S{0,2000}$/, 'must be a method and a path, like POST /orders/*')
     .optional()
-    .describe('Only HTTP requests with this method and path are affected. A `*` matches any text.'),
+    .describe(
+      'Only HTTP requests with this method and path are affected. A `*` matches any text, and a `•` one character.',
+    ),
   bytes: ByteCount.optional().describe(
     'Only requests of this size in bytes are affected. This filter also works on TLS connections.',
   ),

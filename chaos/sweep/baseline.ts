@@ -7,7 +7,7 @@ import { listCheckers } from '../core/run/history-evaluator.ts';
 import { collectClaimSchemas } from '../core/scenario/file.ts';
 import type { TargetSchema } from '../core/scenario/target-schema.ts';
 import { parseSettings, readText } from '../core/util/files.ts';
-import { toWildcardSource } from '../core/util/wildcard.ts';
+import { matchesPointPattern } from './point-names.ts';
 import { isBug } from './state.ts';
 import type { FailureEvidence, SweepFinding } from './state.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
@@ -127,8 +127,7 @@ export function listFailedTrials({ reproduction, suspects, similarTrials }: Swee
 }
 
 export function coversTrial({ points, faults }: AcceptedFinding, { point, variant }: Trial): boolean {
-  const isMatch = (pattern: string): boolean =>
-    new RegExp(`^${toWildcardSource(pattern, '.*')}$`, 's').test(point.name);
+  const isMatch = (pattern: string): boolean => matchesPointPattern(pattern, point);
   return points.some(isMatch) && (faults?.includes(variant) ?? true);
 }
 

@@ -2,9 +2,12 @@
  * Groups the recorded requests of a link into message types, which a sweep (see ./command.ts) uses as fault points. If
  * the proxy knows the protocol, a type is the name that the protocol gives a request. Other requests are grouped by
  * their first words, or else by their size.
+ *
+ * The names and the matchers go into shared reports and into generated tests. A path or a message of an unknown protocol
+ * may have a value in any place, so only its plain words are shown. Other words are masked, and matched by their length.
  */
 import type { LinkEnds, MessageDescription, ProxiedRequest } from '../core/link.ts';
-import { REDACTED } from '../core/util/secrets.ts';
+import { isPlainName, mask, MASK_CHARACTER, maskRoute } from '../core/util/plain-words.ts';
 import { SERVER_ERRORS } from '../core/wire-protocol.ts';
 import type { ServerError } from '../core/wire-protocol.ts';
 
@@ -48,6 +51,14 @@ export interface MessageType {
  */
 type TokenCounts = ReadonlyMap<string, { requestCount: number; readonly connections: Set<string> }>;
 
+/** A word of a request in an unknown protocol. */
+interface Word {
+  /** The word or its mask, as the name of a message type shows it. */
+  readonly label: string;
+  /** The source of a regular expression that matches the word. */
+  readonly pattern: string;
+}
+
 /** A message type is named after at most this many of its first words. */
 const MAX_WORDS_IN_NAME = 3;
 const MAX_WORD_LENGTH_IN_NAME = 20;
@@ -57,13 +68,12 @@ const MIN_BINARY_WORD_OCCURRENCES = 3;
 /** A request counts as text if the share of its unprintable characters is smaller than this. */
 const MAX_UNPRINTABLE_SHARE = 0.25;
 const MIN_HASH_LENGTH = 32;
-/**
- * Matches a word that may be followed by a secret. A name ends at such a word, because names appear in generated files
- * that users commit.
- */
-const SECRET_KEYWORD_PATTERN = /^(auth|pass|secret|token|login)/i;
-/** A name shows only this many characters of a hash, because the hash might be an access token. */
-const HASH_PREFIX_LENGTH = 6;
+/** Matches a word that begins a login. What follows differs between users, and is no part of a type's name. */
+const LOGIN_WORD_PATTERN = /^(auth|pass|secret|token|login)/i;
+/** In a name, the mask of a hash has this length. */
+const HASH_MASK_LENGTH = 6;
+/** Matches a mail address, whose words are a value even if they are plain. */
+const MAIL_ADDRESS_PATTERN = /[\w.+-]{1,64}@[\w.-]+/g;
 /** Only this many requests at the start of a connection can belong to its handshake. */
 const MAX_HANDSHAKE_REQUESTS = 8;
 /** Matches a token that has a capital letter after a small one, as random Base64 text usually has. */
@@ -122,7 +132,7 @@ function listParsedTypes(
       isHandshake: isHandshake || isOnlyAfterReconnect,
       isRare: false,
       ...describeResponses(typeRequests),
-      example: message.example ?? null,
+      example: message.example ?? (name.includes(MASK_CHARACTER) ? message.name : null),
     };
   });
 }
@@ -141,7 +151,7 @@ function listPromisingErrors(requests: readonly ParsedRecording[]): readonly Ser
 
 /**
  * Maps the name of each HTTP request to its route. The proxy has already replaced the ids that have digits. This
- * function also replaces secrets, and ids that consist of letters.
+ * function also replaces ids that consist of letters, and masks the segments that are not plain.
  */
 function generalizeRoutes(requests: readonly ParsedRecording[]): ReadonlyMap<string, string> {
   const listPatterns = (name: string): readonly string[] => {
@@ -158,11 +168,14 @@ function generalizeRoutes(requests: readonly ParsedRecording[]): ReadonlyMap<str
 
   const routesByName = new Map<string, string>();
   for (const [name, sameRequests] of requestsByName) {
-    // The methods of a gRPC service differ only in their last segment too, but are not ids.
-    const mayHaveId = sameRequests.length === 1 && !sameRequests[0]?.text.includes('application/grpc');
-    const route = (mayHaveId ? listPatterns(name).find(isCommon) : undefined) ?? name;
-    const segments = route.split('/').map((segment) => (segment.includes(REDACTED) ? '*' : segment));
-    routesByName.set(name, segments.join('/'));
+    // The path of a gRPC call has only the names of a service and a method.
+    if (/^content-type: application\/grpc/im.test(sameRequests[0]?.text ?? '')) {
+      routesByName.set(name, name);
+      continue;
+    }
+
+    const route = (sameRequests.length === 1 ? listPatterns(name).find(isCommon) : undefined) ?? name;
+    routesByName.set(name, maskRoute(route));
   }
   return routesByName;
 }
@@ -254,7 +267,7 @@ function countTokens(requests: readonly RecordedRequest[]): TokenCounts {
 /** Returns the printable text of a request, such as a complete query. Returns null if it may contain a secret. */
 function findExample({ text }: RecordedRequest): string | null {
   const tokens = text.match(/\w+/g) ?? [];
-  if (tokens.some((token) => SECRET_KEYWORD_PATTERN.test(token))) return null;
+  if (tokens.some((token) => LOGIN_WORD_PATTERN.test(token))) return null;
   // Random text may be a token, or the proof of a password.
   if (listRandomTexts(text).some(hasDigit)) return null;
   return text
@@ -267,11 +280,15 @@ function findExample({ text }: RecordedRequest): string | null {
 function computeTypeName(request: RecordedRequest, tokenCounts: TokenCounts): string {
   const words = extractWords(request, tokenCounts);
   if (words.length === 0) return `${request.bytes} bytes`;
-  return words.map((word) => word.slice(0, MAX_WORD_LENGTH_IN_NAME)).join(' ');
+  return formatWords(words);
 }
 
-/** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids and secrets are left out. */
-function extractWords(request: RecordedRequest, tokenCounts: TokenCounts): readonly string[] {
+function formatWords(words: readonly Word[]): string {
+  return words.map(({ label }) => label).join(' ');
+}
+
+/** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids are left out. */
+function extractWords(request: RecordedRequest, tokenCounts: TokenCounts): readonly Word[] {
   const { text } = request;
   // This removes white space, printable ASCII characters and zero bytes.
   const unprintableCharacters = text.replaceAll(/[\s -~\0]/g, '');
@@ -291,16 +308,29 @@ function extractWords(request: RecordedRequest, tokenCounts: TokenCounts): reado
     if (looksRandom && isOnlyInOneHandshake) return false;
     // A token with digits is usually an id. The exception is a recurring hash, such as the name of a Redis script.
     if (hasDigit(token)) return token.length >= MIN_HASH_LENGTH && occurrences > 1;
-    if (token.length < MIN_WORD_LENGTH || token === 'redacted') return false;
+    if (token.length < MIN_WORD_LENGTH) return false;
     // Encrypted data contains letters by chance, so a word in binary data must recur.
     return isText || occurrences >= MIN_BINARY_WORD_OCCURRENCES;
   };
 
   const tokens = text.match(/\w+/g) ?? [];
   const firstWords = tokens.filter(isWord).slice(0, MAX_WORDS_IN_NAME);
-  const secretKeywordIndex = firstWords.findIndex((word) => SECRET_KEYWORD_PATTERN.test(word));
-  const safeWords = secretKeywordIndex === -1 ? firstWords : firstWords.slice(0, secretKeywordIndex + 1);
-  return safeWords.map((word) => (hasDigit(word) ? word.slice(0, HASH_PREFIX_LENGTH) : word));
+  const loginWordIndex = firstWords.findIndex((word) => LOGIN_WORD_PATTERN.test(word));
+  const words = loginWordIndex === -1 ? firstWords : firstWords.slice(0, loginWordIndex + 1);
+
+  const addressWords = new Set(text.match(MAIL_ADDRESS_PATTERN)?.join().match(/\w+/g));
+  return words.map((word) => {
+    const label = word.slice(0, MAX_WORD_LENGTH_IN_NAME);
+    return isPlainName(word) && !addressWords.has(word) ? { label, pattern: word } : maskWord(word);
+  });
+}
+
+function maskWord(word: string): Word {
+  const isLong = word.length >= MAX_WORD_LENGTH_IN_NAME;
+  return {
+    label: mask(word.slice(0, hasDigit(word) ? HASH_MASK_LENGTH : MAX_WORD_LENGTH_IN_NAME)),
+    pattern: isLong ? `\\b\\w{${MAX_WORD_LENGTH_IN_NAME},}\\b` : `\\b\\w{${word.length}}\\b`,
+  };
 }
 
 /** Lists the parts of a text that look like random Base64. */
@@ -316,10 +346,13 @@ function hasDigit(token: string): boolean {
  * Returns whether the words are the name of one message type, followed by the first word of another. A client that
  * pipelines its requests sends several messages in one piece, and such a combination is not a type of its own.
  */
-function isPipelinedCombination(words: readonly string[], typeNames: readonly string[]): boolean {
-  return words.some((word, index) => {
-    const precedingWords = words.slice(0, index).join(' ');
-    return typeNames.includes(precedingWords) && typeNames.some((name) => name.split(' ')[0] === word);
+function isPipelinedCombination(words: readonly Word[], typeNames: readonly string[]): boolean {
+  return words.some(({ label }, index) => {
+    // Equal masks do not show that two words are equal.
+    if (label.includes(MASK_CHARACTER)) return false;
+
+    const precedingWords = formatWords(words.slice(0, index));
+    return typeNames.includes(precedingWords) && typeNames.some((name) => name.split(' ')[0] === label);
   });
 }
 
@@ -329,10 +362,10 @@ function isPipelinedCombination(words: readonly string[], typeNames: readonly st
  * a message that arrives separately the next time.
  */
 function findShortestPrefix(
-  words: readonly string[],
+  words: readonly Word[],
   linkRequests: readonly RecordedRequest[],
-): readonly string[] {
-  const countMatches = (prefix: readonly string[]): number => {
+): readonly Word[] {
+  const countMatches = (prefix: readonly Word[]): number => {
     const pattern = RegExp(createMatchPattern(prefix, linkRequests), 's');
     return linkRequests.filter(({ text }) => pattern.test(text)).length;
   };
@@ -345,14 +378,12 @@ function findShortestPrefix(
  * Returns a regular expression that matches the words in this order. Word boundaries make the expression harder to
  * read, so they are added only if they change which of the link's requests match.
  */
-function createMatchPattern(words: readonly string[], linkRequests: readonly RecordedRequest[]): string {
-  const simplePattern = words.join('.*');
-  const boundedWords = words.map((word) => {
-    // A word of this length may be the prefix of a hash, which does not end at a word boundary.
-    const endBoundary = word.length === HASH_PREFIX_LENGTH ? '' : '\\b';
-    return `\\b${word}${endBoundary}`;
-  });
-  const strictPattern = boundedWords.join('.*');
+function createMatchPattern(words: readonly Word[], linkRequests: readonly RecordedRequest[]): string {
+  const patterns = words.map(({ pattern }) => pattern);
+  const simplePattern = patterns.join('.*');
+  const strictPattern = patterns
+    .map((pattern) => (pattern.startsWith('\\b') ? pattern : `\\b${pattern}\\b`))
+    .join('.*');
 
   const areEquivalent = linkRequests.every(
     ({ text }) => RegExp(simplePattern, 's').test(text) === RegExp(strictPattern, 's').test(text),

@@ -55,11 +55,12 @@ it('names a message by its link and its first words, whatever its ids and its re
   });
 });
 
-it('puts no password, and no whole token, into a name or a pattern', () => {
-  const texts = ['AUTH alice sesame', `evalsha ${'9f86d081'.repeat(4)} jobs`];
+it('puts no password, token or mail address into a name or a pattern', () => {
+  const texts = ['AUTH alice sesame', `evalsha ${'9f86d081'.repeat(4)} jobs`, 'RCPT TO:<info@shop.test>'];
   expect(listAimsByPoint(...[...texts, ...texts].map((text) => createRequest(text, 20)))).toEqual({
     'api → db: AUTH': { from: 'api', match: 'AUTH' },
-    'api → db: evalsha 9f86d0 jobs': { from: 'api', match: 'evalsha.*9f86d0.*jobs' },
+    'api → db: evalsha •••••• jobs': { from: 'api', match: String.raw`evalsha.*\b\w{20,}\b.*jobs` },
+    'api → db: RCPT •••• ••••': { from: 'api', match: String.raw`RCPT.*\b\w{4}\b.*\b\w{4}\b` },
   });
 });
 
@@ -103,10 +104,13 @@ it('gives the login of a known protocol one point, whose name does not depend on
 
 it('replaces secrets, and ids without digits, in the path of an HTTP request', () => {
   const userRoutes = ['ann', 'bob', 'eve', 'joe'].map((user) => `GET /users/${user}/orders`);
-  const routes = [...userRoutes, 'GET /users/me/orders', 'GET /users/me/orders', 'PUT /hooks/[redacted]'];
+  const routes = [...userRoutes, 'GET /users/me/orders', 'GET /users/me/orders', 'PUT /hooks/qwertz'];
 
   expect(Object.values(listAimsByPoint(...routes.map((route) => createParsedRequest(route))))).toEqual(
-    ['GET /users/*/orders', 'GET /users/me/orders', 'PUT /hooks/*'].map((http) => ({ from: 'api', http })),
+    ['GET /users/*/orders', 'GET /users/me/orders', 'PUT /hooks/••••••'].map((http) => ({
+      from: 'api',
+      http,
+    })),
   );
 });
 

@@ -498,14 +498,15 @@ function createRequestRecorder(
   return cluster.network?.link?.({ kind: 'link', mechanism: 'recording' }, selectCondition);
 }
 
+/** The names of fault points must not depend on which values are private, so each value keeps its length. */
 function redactRequests(requests: readonly RecordedRequest[], secrets: Secrets): RecordedRequest[] {
   return requests.map((request) => {
     const { text, message } = request;
-    if (message === undefined) return { ...request, text: secrets.redact(text) };
+    if (message === undefined) return { ...request, text: secrets.disguise(text) };
 
     // Only a path can contain a value. The name of a table stays, even if a password happens to be the same word.
-    const name = message.isHttp ? secrets.redact(message.name) : message.name;
-    return { ...request, text: secrets.redact(text), message: { ...message, name } };
+    const name = message.isHttp ? secrets.maskInRoute(message.name) : message.name;
+    return { ...request, text: secrets.disguise(text), message: { ...message, name } };
   });
 }
 
