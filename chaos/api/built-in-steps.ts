@@ -242,7 +242,7 @@ interface LinkStep {
    */
   readonly match?: string;
   /**
-   * Only HTTP requests with this method and path are affected. A `*` matches any text.
+   * Only HTTP requests with this method and path are affected. A `*` matches any text, and a `•` one character.
    */
   readonly http?: string;
   /**
@@ -396,7 +396,7 @@ interface StartUpStep {
    */
   readonly match?: string;
   /**
-   * Only HTTP requests with this method and path are affected. A `*` matches any text.
+   * Only HTTP requests with this method and path are affected. A `*` matches any text, and a `•` one character.
    */
   readonly http?: string;
   /**

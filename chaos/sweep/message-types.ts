@@ -3,8 +3,8 @@
  * the proxy knows the protocol, a type is the name that the protocol gives a request. Other requests are grouped by
  * their first words, or else by their size.
  *
- * The names and the matchers go into shared reports and into generated tests. A path or a message of an unknown protocol
- * may have a value in any place, so only its plain words are shown. Other words are masked, and matched by their length.
+ * The names and the matchers go into shared reports and generated tests. A path or a message of an unknown protocol may
+ * have a value in any place, so only its plain words are shown. Other words are masked, and matched by their length.
  */
 import type { LinkEnds, MessageDescription, ProxiedRequest } from '../core/link.ts';
 import { isPlainName, mask, MASK_CHARACTER, maskRoute } from '../core/util/plain-words.ts';
