@@ -13,7 +13,13 @@ import type { FailureEvidence, SweepFinding } from './state.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
 
-const Text = z.string('must be a text. Put it in quotes if it contains a colon').trim().min(1).max(2_000);
+const Text = z
+  .string({
+    error: ({ input }) => (input instanceof Object ? 'must be a text. Put it in quotes' : undefined),
+  })
+  .trim()
+  .min(1)
+  .max(2_000);
 const PointName = Text.transform(normalizePointName);
 const REASON_PLACEHOLDER = 'WHY';
 const Reason = Text.refine((reason) => reason !== REASON_PLACEHOLDER, 'must say why this is accepted');
