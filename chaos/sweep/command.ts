@@ -31,6 +31,7 @@ import type { CommonScenarioFields } from '../explore/failure-files.ts';
 import { Baseline, normalizePointName } from './baseline.ts';
 import type { SweepCoverage } from './coverage.ts';
 import { formatFindingHeadline, listFindingSteps } from './finding-text.ts';
+import { takeOverSweep } from './leftovers.ts';
 import { SweepLimits } from './limits.ts';
 import { ProjectPool } from './project-pool.ts';
 import { Recorder } from './recorder.ts';
@@ -140,6 +141,7 @@ class SweepCommand {
   async run(): Promise<SweepResult> {
     let leftovers: readonly string[];
     try {
+      await takeOverSweep(this.#settings.resultsDirectory, this.#settings.reportProgress);
       await this.#recordAndSearch();
     } catch (error) {
       this.#handleError(error);
