@@ -7,17 +7,36 @@ import type { AdapterOperation, Readback } from '../../workloads/adapter/operati
 import type { RunClaims } from '../../core/history/properties.ts';
 import type { Op } from '../../core/history/op.ts';
 import { toOps } from '../../core/history/call.ts';
+import { Secrets } from '../../core/util/secrets.ts';
+import { HistoryReducer } from '../../report/shared/history.ts';
 
-/** @param happened each operation stands for its two lines */
+/**
+ * Evaluates a history, and expects the same verdicts from its shared form.
+ *
+ * @param happened each operation stands for its two lines
+ */
 export function checked(
   claims: RunClaims,
   happened: readonly (Op | AdapterOperation | Readback)[],
 ): readonly CheckerResult[] {
+  const ops = happened.flatMap(opsOfAdapter);
+  const results = evaluate(claims, ops);
+
+  const reducer = new HistoryReducer([], new Secrets());
+  const sharedResults = evaluate(
+    claims,
+    ops.map((op) => reducer.reduce(op)),
+  );
+  expect(sharedResults.map(({ verdict }) => verdict)).toEqual(results.map(({ verdict }) => verdict));
+  return results;
+}
+
+function evaluate(claims: RunClaims, ops: readonly Op[]): readonly CheckerResult[] {
   const checking = new CheckerSet(
     COMMON_TARGET_SCHEMA.workloads.flatMap((one) => one.createCheckers(claims)),
     [],
   );
-  for (const [i, one] of happened.entries()) for (const op of opsOfAdapter(one, i)) checking.add(op);
+  for (const op of ops) checking.add(op);
   return checking.evaluate();
 }
 
