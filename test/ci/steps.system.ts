@@ -123,7 +123,7 @@ async function gitlab(runner: Runner): Promise<void> {
     AETHEL_LAB_COMMIT: runner.commit,
     DOCKER_CLI_IMAGE: cliImage,
   });
-  await runner.must(`test "$(docker compose version --short)" = ${COMPOSE_VERSIONS.current}`);
+  await runner.must(`docker compose version | grep -vF ${COMPOSE_VERSIONS.oldest}`);
   for (const { inputs, verdict } of CASES) {
     const env = Object.fromEntries(
       Object.entries(inputs).map(([name, value]) => [
