@@ -1,4 +1,4 @@
-/** Finds the values of a job and of its compose project that the lab treats as private (../core/util/secrets.ts). */
+/** Finds the values of a compose project that the lab treats as private (../core/util/secrets.ts). */
 import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
@@ -16,7 +16,7 @@ const MAX_FILE_BYTES = 256 * 1024;
 const VALUE_SETTINGS = new Set(['environment', 'args']);
 const COMMAND_SETTINGS = new Set(['command', 'entrypoint', 'test']);
 
-/** Registers the job's environment, the env files, and the target's variables and the values that its probes send. */
+/** Registers the env files, the target's variables, and the values that its probes send. */
 export function registerTargetValues(
   description: TargetDescription,
   variables: Variables,
@@ -26,7 +26,6 @@ export function registerTargetValues(
   const defaultEnvFile = path.join(path.dirname(description.compose[0] ?? ''), '.env');
   const envFiles = [defaultEnvFile, ...description['env-files']];
   secrets.register([
-    process.env,
     envFiles.map((file) => parseEnv(readSmallFile(file))),
     variables,
     mapValues(description.env, fill),

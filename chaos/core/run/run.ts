@@ -113,6 +113,15 @@ export function createRunSchedule(
   });
 }
 
+/** Collects the private values that are known before the target starts, which are those of the job's environment. */
+export function createJobSecrets(options: Pick<RunOptions, 'target' | 'scenario' | 'nodes'>): Secrets {
+  const { target, scenario } = options;
+  const { nodes, services, ports } = target.createLayout(options.nodes);
+  const secrets = new Secrets([target.name, scenario.name, ...nodes, ...services.keys(), ...ports]);
+  if (target.hasOnlyGeneratedData !== true) secrets.register(process.env);
+  return secrets;
+}
+
 /** Returns whether a run used containers, and the container engine no longer responded at the end of the run. */
 export function hasLostEngine({
   backend,
@@ -147,11 +156,8 @@ class ScenarioRunner {
 
   constructor(options: RunOptions) {
     const { target, scenario } = options;
-    const { nodes, services, ports } = target.createLayout(options.nodes);
-    this.#nodeNames = nodes;
-
-    const publicNames = [target.name, scenario.name, ...nodes, ...services.keys(), ...ports];
-    this.#secrets = new Secrets(publicNames);
+    this.#nodeNames = target.createLayout(options.nodes).nodes;
+    this.#secrets = createJobSecrets(options);
     this.#options = {
       ...options,
       reportProgress: (line) => options.reportProgress(this.#secrets.redact(line)),

@@ -94,17 +94,6 @@ export class Secrets {
     this.register(findCredentials(commandLine).map(({ start, end }) => commandLine.slice(start, end)));
   }
 
-  /** Registers the environments and the options of compose services. */
-  registerFromSettings(settings: unknown): void {
-    if (typeof settings !== 'object' || settings === null) return;
-
-    for (const [name, value] of Object.entries(settings)) {
-      if (name === 'environment') this.register(value);
-      else if (['command', 'entrypoint', 'test'].includes(name)) this.registerCommand(value);
-      else this.registerFromSettings(value);
-    }
-  }
-
   /** Registers all values that the other instance has registered. */
   copyFrom(other: Secrets): void {
     for (const fragment of other.#fragments) this.#addFragment(fragment);

@@ -14,9 +14,10 @@ import type { Abort } from '../../core/run/abort.ts';
 import { HistoryEvaluator } from '../../core/run/history-evaluator.ts';
 import type { Proof, Run, RunPlan, RunResults } from '../../core/run/results.ts';
 import { RUN_FILES, writeJson } from '../../core/run/run-directory.ts';
+import { createJobSecrets } from '../../core/run/run.ts';
 import type { RunOptions } from '../../core/run/run.ts';
 import { computeRunVerdict, listUnprovenReasons } from '../../core/run/verdict.ts';
-import { Secrets } from '../../core/util/secrets.ts';
+import type { Secrets } from '../../core/util/secrets.ts';
 import { withholdText } from './error-kinds.ts';
 import { createSharedFolder } from './folder.ts';
 import { HistoryReducer } from './history.ts';
@@ -35,7 +36,8 @@ export interface SharingOptions extends Pick<RunOptions, 'target' | 'scenario' |
 export async function writeSharedRun(localRun: Run, options: SharingOptions): Promise<Run> {
   const { diagnosis: _diagnosis, ...localResults } = localRun.results;
   const directory = createSharedFolder(localRun.directory);
-  const secrets = collectJobValues(options);
+  // The author of a scenario or a test may have put a value of the job's environment into a description or a fault.
+  const secrets = createJobSecrets(options);
   const reducer = new HistoryReducer(localResults.nodes, secrets);
 
   // The schedule comes first, so that the reducer knows the masked words of every fault.
@@ -67,14 +69,6 @@ export async function writeSharedRun(localRun: Run, options: SharingOptions): Pr
   writeJson(directory, RUN_FILES.results, results);
   writeJson(directory, RUN_FILES.evidence, { version: results.version, proofs });
   return { results, proofs, directory };
-}
-
-/** The author of a scenario or a test may have put a value of the job's environment into a description or a fault. */
-function collectJobValues({ target, scenario, nodes: nodeCount }: SharingOptions): Secrets {
-  const { nodes, services, ports } = target.createLayout(nodeCount);
-  const secrets = new Secrets([target.name, scenario.name, ...nodes, ...services.keys(), ...ports]);
-  secrets.register(process.env);
-  return secrets;
 }
 
 async function* reduceHistory(
@@ -149,8 +143,8 @@ function writeSharedPlan(
   });
 }
 
+/** The local schedule already lacks the private values of its settings. */
 function reduceSchedule(schedule: Schedule, reducer: HistoryReducer, secrets: Secrets): Schedule {
-  const replacesWholeStrings = true;
   const steps = schedule.steps.map((step) =>
     step.do === 'fault'
       ? { ...step, spec: reducer.reduceSpec(step.spec) }
@@ -159,14 +153,8 @@ function reduceSchedule(schedule: Schedule, reducer: HistoryReducer, secrets: Se
   const chapters = schedule.chapters?.map((chapter) => ({
     ...chapter,
     says: reducer.reduceDescription(chapter.says),
-    settings: secrets.redactJson(chapter.settings, replacesWholeStrings),
   }));
-  return {
-    ...schedule,
-    steps,
-    chapters,
-    settings: secrets.redactJson(schedule.settings, replacesWholeStrings),
-  };
+  return { ...schedule, steps, chapters };
 }
 
 /** A check that holds states what the lab has expected. One that fails may quote what it has found instead. */
