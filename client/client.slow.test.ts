@@ -44,7 +44,7 @@ describe('the client', () => {
       version: written.version,
       siblings: [],
     });
-    expect(await lattice.delete('a/ä b')).toMatchObject({ acks: 1 });
+    expect(await lattice.delete('a/ä b')).toMatchObject({ confirmed: true });
     expect(await lattice.get('a/ä b')).toBeNull();
     expect(await lattice.delete('a/ä b')).toBeNull();
   });

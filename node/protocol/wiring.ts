@@ -160,6 +160,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       getRoot: () => replica.getRoot(),
       findZone: (id) => zones.findZone(id),
       isNonMember: (id) => roster.isNonMember(id),
+      hasLeft: (id) => roster.certificates.hasLeft(id),
       isSuspected: (id) => suspicions.isSuspected(id),
       isReceivingRecordsWithoutPolling: () => gossip.isReceivingRecordsWithoutPolling,
       createStateSummary: (id) => ({ ...reconciler.createBeaconState(id), ...initialSync.beaconFlags }),

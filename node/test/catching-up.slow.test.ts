@@ -56,7 +56,7 @@ it('a newcomer that reaches nobody takes plain writes only, and leaves a good ba
   expect(await command.ended(20_000)).not.toBe(0);
   expect(command.output).toContain('has not yet caught up');
   expect(readFileSync(file, 'utf8')).toBe('a good backup');
-  expect(await call(b, 'PUT', `${STATE}/k`, { value: 2 })).toMatchObject({ status: 201 });
+  expect(await call(b, 'PUT', `${STATE}/k`, { value: 2 })).toMatchObject({ status: 202 });
   expect(await call(b, 'GET', `${STATE}/k`)).toMatchObject({ value: 2 });
 });
 

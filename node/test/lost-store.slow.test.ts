@@ -189,7 +189,7 @@ it('a restored backup starts without complaint', async () => {
 async function filled(more: Readonly<Record<string, string>> = {}) {
   const { node, env, stateDir, url } = await startedNode(nodes, more);
   const entries = Array.from({ length: KEYS }, (_, n) => ({ key: `key-${n}`, value: n }));
-  expect((await talk(`${url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
+  expect((await talk(`${url}/api/lattice/state?w=1`, 'POST', { entries })).status).toBe(200);
   node.kill('SIGKILL');
   await node.ended(BUDGET_MS);
   return { node, env, stateDir, url };

@@ -81,7 +81,7 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP]))(
   async (loss) => {
     const [a, b, c] = await loseConfirmedWrite(loss);
     expect(await createOnly(a, 'paid-17?w=majority')).toMatchObject(RECOVERING);
-    expect((await put(a, 'plain')).status).toBe(201);
+    expect((await put(a, 'plain')).status).toBe(202);
     expect((await put(c, 'from-c?w=majority&timeout_ms=300')).status).toBe(504);
     expect(JSON.stringify((await talk(`${a.url}/ready`)).body)).toContain(
       'does not count towards write quorums',

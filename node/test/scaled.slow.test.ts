@@ -1,12 +1,10 @@
-/** A cluster that gets smaller on purpose keeps `w=majority`, on real processes (ADR 28). */
+/** Only a command makes a cluster of real processes smaller (ADR 28). */
 import type { StatusResponse } from '../http/schemas.ts';
 import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { environment, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 
 const BUDGET_MS = 60_000;
-/** What the documents promise. Silence is measured from the last word of a member, which it says before it ends. */
-const SMALLER_MS = 60_000;
 
 const nodes: NodeProcess[] = [];
 let urls: readonly string[] = [];
@@ -32,14 +30,19 @@ afterAll(async () => {
   await Promise.all(nodes.map((node) => node.close()));
 });
 
-it('5 → 2 → 5 takes writes of a majority again within a minute, and counts all five in the end', async () => {
+it('5 → 3 keeps its majority, 3 → 2 loses it, and all five count throughout', async () => {
   const leaving = nodes.slice(2);
   const environmentsOfLeaving = environments.slice(2);
-  for (const node of leaving) node.kill('SIGTERM');
-  for (const node of leaving) expect(await node.ended(BUDGET_MS)).toBe(0);
-  await until(async () => ((await put(0, 'two', 'majority')) ? true : null), nodes, SMALLER_MS);
-  await until(async () => ((await counted([0, 1])) === 2 ? true : null), nodes, BUDGET_MS);
-  await nodes[0]?.says('no longer counts for write quorums (w=) because it was stopped', BUDGET_MS);
+  const stop = async (node: NodeProcess): Promise<void> => {
+    node.kill('SIGTERM');
+    expect(await node.ended(BUDGET_MS)).toBe(0);
+  };
+  await Promise.all(leaving.slice(1).map(stop));
+  await until(async () => ((await put(0, 'three', 'majority')) ? true : null), nodes, BUDGET_MS);
+  await Promise.all(leaving.slice(0, 1).map(stop));
+  await nodes[0]?.says(/no_majority.*aethel member forget \w+ \w+ \w+/, BUDGET_MS);
+  expect(await put(0, 'two', 'majority')).toBe(false);
+  expect(await counted([0, 1])).toBe(5);
   for (const [i, node] of leaving.entries()) node.start(environmentsOfLeaving[i] ?? {});
   await until(async () => ((await counted([0, 1, 2, 3, 4])) === 5 ? true : null), nodes, BUDGET_MS);
   await until(async () => ((await put(4, 'five', 'all')) ? true : null), nodes, BUDGET_MS);

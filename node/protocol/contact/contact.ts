@@ -43,7 +43,10 @@ export interface ContactListeners {
   onSessionMayBeDue(id: NodeId): void;
 }
 
-export interface ContactDependencies extends Pick<PartialViewDependencies, 'isNonMember' | 'isSuspected'> {
+export interface ContactDependencies extends Pick<
+  PartialViewDependencies,
+  'isNonMember' | 'hasLeft' | 'isSuspected'
+> {
   /** The current step of the core, in which it handles one input. It has the time, and collects the effects. */
   readonly step: Step;
   readonly self: NodeId;

@@ -35,6 +35,8 @@ export interface PartialViewDependencies {
   readonly findZone: (id: NodeId) => string | null;
   /** Returns whether the operator has revoked the node or has not admitted it. */
   readonly isNonMember: (id: NodeId) => boolean;
+  /** Returns whether the node has announced that it has left the cluster. */
+  readonly hasLeft: (id: NodeId) => boolean;
   /** Returns whether this node or other members have found the member to be dead. */
   readonly isSuspected: (id: NodeId) => boolean;
   readonly hasP2pLink: (id: NodeId) => boolean;
@@ -211,9 +213,9 @@ export class PartialView {
    * @returns The candidates for the view, or null if the cluster is small.
    */
   #listCandidates(): readonly ZonedRingParticipant[] | null {
-    const { members, findZone, isNonMember } = this.#dependencies;
+    const { members, findZone, isNonMember, hasLeft } = this.#dependencies;
     const knownMembers = [...members.listKnownMembers()];
-    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isNonMember(id));
+    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isNonMember(id) && !hasLeft(id));
 
     // Only nodes that this node has actually seen make the cluster large, because a malicious member can invent ids.
     const seenMemberIds = knownMembers.filter((member) => member.lastSeenAtMs > 0).map(({ id }) => id);

@@ -151,7 +151,7 @@ export class Roster {
   }
 
   /** Gives access to the operator's certificates or, without an operator, to this node's own certificates. */
-  get certificates(): Pick<CertificateIndex, 'decisionsVersion' | 'getDecisions'> {
+  get certificates(): Pick<CertificateIndex, 'decisionsVersion' | 'getDecisions' | 'hasLeft'> {
     return this.#certificateIndex;
   }
 
