@@ -24,8 +24,6 @@ export type Database = RootDatabase<Buffer, number>;
 export const HEADER_KEY = -1;
 /** The key of the text that identifies the version of the store's format. */
 export const FORMAT_KEY = -2;
-/** Older versions kept a journal beside LMDB. This key exists if such a version stopped before emptying its journal. */
-export const JOURNAL_KEY = -4;
 /**
  * The node keeps a log of its commits, which are the groups of records that it has signed (see stored-log.ts). This is
  * the key of the newest page of that log.

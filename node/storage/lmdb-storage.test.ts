@@ -105,14 +105,6 @@ describe('LmdbStorage', () => {
     });
   });
 
-  it('refuses a store whose newest writes are in the journal of an older version', async () => {
-    await (await LmdbStorage.open(dir)).close();
-    const db = open<Buffer, number>({ path: dir, noSubdir: false, encoding: 'binary' });
-    await db.put(-4, Buffer.alloc(12));
-    await db.close();
-    await expect(LmdbStorage.open(dir, { maySetAside: true })).rejects.toThrow('stop it normally');
-  });
-
   it('reports a loss if it crashed while it created the replacement of a lost file', async () => {
     await open({ path: dir, noSubdir: false }).close();
     const storage = await LmdbStorage.open(dir, { isStoreExpected: true });

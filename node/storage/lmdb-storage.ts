@@ -39,7 +39,6 @@ import { lockDirectory } from './directory-lock.ts';
 import {
   DATA_FILE_NAME,
   FORMAT_KEY,
-  JOURNAL_KEY,
   HEADER_KEY,
   openDatabase,
   readHeader,
@@ -310,14 +309,7 @@ export class LmdbStorage implements Storage, BatchWriter {
  */
 function checkOrInitializeFormat(db: Database, dir: string, hadStoreBefore: boolean): void {
   const storedFormat = db.get(FORMAT_KEY)?.toString('utf8');
-  if (storedFormat === STORE_FORMAT) {
-    if (!db.doesExist(JOURNAL_KEY)) return;
-
-    const detail =
-      `${dir} has writes in the journal of an older version. Start that version and stop it normally, ` +
-      'which moves those writes into the store. Then start this version again';
-    throw new StorageFailedError({ code: 'OLD_JOURNAL', detail });
-  }
+  if (storedFormat === STORE_FORMAT) return;
 
   const isNewStore = storedFormat === undefined && !hasHeaderOrRecords(db);
   if (!isNewStore) {

@@ -180,11 +180,7 @@ export function renewIncarnation(stateDir: string): string {
 /** Returns the incarnation id, or null if the store has never lost records. A damaged id is replaced. */
 export function loadIncarnation(stateDir: string): string | null {
   const file = join(stateDir, INCARNATION_FILE);
-  if (!existsSync(file)) {
-    // An older release may have found a loss without creating this file.
-    const hasUnresolvedLoss = existsSync(join(stateDir, LOSS_FILE));
-    return hasUnresolvedLoss ? renewIncarnation(stateDir) : null;
-  }
+  if (!existsSync(file)) return null;
 
   const incarnation = readFileSync(file, 'utf8');
   return INCARNATION_PATTERN.test(incarnation) ? incarnation : renewIncarnation(stateDir);

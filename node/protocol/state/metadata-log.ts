@@ -14,7 +14,6 @@
  */
 import { MAX_SMALL_METADATA_BYTES, MAX_SMALL_METADATA_MEMBERS } from './options.ts';
 import { encodeAddendum, encodeMetadata, type CurrentMetadata } from './metadata.ts';
-import { VersionVector } from './version-vector.ts';
 
 /** The metadata that one flush writes. */
 export interface MetadataUpdate {
@@ -31,8 +30,6 @@ export class MetadataLog {
   #fullMetadataBytes = 0;
   /** The length of that full metadata together with its addenda. */
   #storedBytes = 0;
-  /** The number of updates so far. Each addendum contains the number of its update. */
-  #updateCount = 0;
   readonly #maxSmallMetadataBytes: number;
 
   /** @param maxSmallMetadataBytes The length up to which the metadata of a small cluster is always written in full. */
@@ -44,7 +41,6 @@ export class MetadataLog {
   createUpdate(current: CurrentMetadata): MetadataUpdate {
     const previous = this.#previousMetadata;
     this.#previousMetadata = current;
-    this.#updateCount += 1;
 
     const addendum = previous === null ? null : this.#tryEncodeAddendum(current, previous);
     const maxStoredBytes = 2 * this.#fullMetadataBytes;
@@ -62,13 +58,9 @@ export class MetadataLog {
       return { metadata: fullMetadata };
     }
 
-    // For compatibility with version 1.0 of the node, an update number must follow the full metadata. An empty addendum
-    // supplies that number.
-    const emptyAddendum = encodeAddendum(this.#updateCount, current.lastCommitHash, new VersionVector());
-    const metadata = Buffer.concat([fullMetadata, emptyAddendum]);
-    this.#fullMetadataBytes = metadata.length;
-    this.#storedBytes = metadata.length;
-    return { metadata };
+    this.#fullMetadataBytes = fullMetadata.length;
+    this.#storedBytes = fullMetadata.length;
+    return { metadata: fullMetadata };
   }
 
   /** Encodes the change since the previous flush. Returns null if a field has changed that addenda do not contain. */
@@ -79,6 +71,6 @@ export class MetadataLog {
 
     // `requiredDots` is the part of the version vector that has to be stored.
     const newDots = current.requiredDots.subtract(previous.requiredDots);
-    return encodeAddendum(this.#updateCount, current.lastCommitHash, newDots);
+    return encodeAddendum(current.lastCommitHash, newDots);
   }
 }

@@ -13,7 +13,7 @@
  *
  * Any number of addenda may follow, each of which updates the metadata (metadata-log.ts):
  *
- *     u48         the number of the addendum
+ *     u48         unused
  *     32 bytes    the hash of this node's last commit
  *     variable    a version vector of further writes
  *
@@ -61,13 +61,9 @@ export interface CurrentMetadata extends ReplicaMetadata {
 }
 
 /** Encodes an addendum, which can be appended to the stored metadata. */
-export function encodeAddendum(
-  addendumNumber: number,
-  lastCommitHash: Uint8Array,
-  newDots: VersionVector,
-): Uint8Array {
+export function encodeAddendum(lastCommitHash: Uint8Array, newDots: VersionVector): Uint8Array {
   const writer = new ByteWriter(MAX_METADATA_BYTES);
-  writer.writeU48(addendumNumber).writeBytes(lastCommitHash);
+  writer.writeU48(0).writeBytes(lastCommitHash);
   newDots.write(writer);
   return writer.finish();
 }
@@ -116,7 +112,7 @@ export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
   const members = readMembers(reader);
 
   while (reader.remainingBytes > 0) {
-    // The number of the addendum is stored only for compatibility with version 1.0, so it is skipped.
+    // The first field of an addendum is unused.
     reader.readU48();
     lastCommitHash = Uint8Array.from(reader.readBytes(HASH_BYTES));
     vector.join(VersionVector.read(reader));
