@@ -336,6 +336,7 @@ function applyNodeEvent(previousNode: NodeView, timestampedEvent: TimestampedEve
     case 'restored':
     case 'member':
     case 'collected':
+    case 'deleted_again':
     case 'caught_up':
     case 'recovered':
     case 'damaged':

@@ -714,6 +714,12 @@ export interface LatticeApi {
    */
   applyCertificates(certificates: readonly Uint8Array[]): Promise<MembershipChangeResult>;
   /**
+   * Merges tombstones from a backup, and replicates those that are new. Resolves when they are durable on this node.
+   *
+   * @returns False if the node has refused some, for lack of space or because their timestamps are in the future.
+   */
+  addTombstones(tombstones: readonly VerifiedRecord[]): Promise<boolean>;
+  /**
    * Admits, revokes or forgets members in a cluster that has no operator key. This node signs the decision itself.
    * Resolves when the decision is durable on this node, or with the reason why it was rejected.
    */

@@ -234,6 +234,7 @@ function logNodeEvent(room: RoomView, nodeName: string, time: number, event: Lat
     case 'restored':
     case 'member':
     case 'collected':
+    case 'deleted_again':
     case 'caught_up':
     case 'recovered':
     case 'damaged':

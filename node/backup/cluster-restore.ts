@@ -6,7 +6,10 @@
  * deleted only on request. A restored value keeps its expiry time, and a value that has already expired is treated as
  * absent from the backup.
  *
- * A rollback takes about 200 bytes of memory per key, and more for a key with conflicting values. Clients should not
+ * The backup's tombstones are sent as they are, for the keys that end up without a value. A cluster that never had
+ * them can then refuse the deleted values if an old member returns.
+ *
+ * A rollback takes about 300 bytes of memory per key, and more for a key with conflicting values. Clients should not
  * write during a rollback: a write is undone if it happens before the rollback has read its key, and survives if it
  * happens later.
  */
@@ -37,6 +40,8 @@ export interface ClusterClient {
    * @returns The keys for which the HTTP API refused the key or the value.
    */
   write(entries: readonly KeyValueEntry[]): Promise<readonly string[]>;
+  /** Hands signed tombstones to the node, which ignores those that it already knows. */
+  addTombstones(tombstones: readonly SignedRecord[]): Promise<void>;
 }
 
 /** What a rollback changed. `aethel restore --cluster --json` prints this object as it is. */
@@ -48,6 +53,8 @@ export interface ClusterRestoreResult {
   readonly others: number;
   /** The keys that could not be written or deleted. Only a node that bypasses the HTTP API can create such keys. */
   readonly refused: readonly string[];
+  /** False for a backup in version 2 of the format. */
+  readonly has_proof_of_deletes: boolean;
 }
 
 /** A batch is sent as soon as it reaches one of these two limits. */
@@ -77,6 +84,7 @@ export async function restoreCluster(
 
   const writer = new BatchWriter(cluster);
   let unchanged = 0;
+  const restoredKeys = new Set<string>();
   const restoreRecord = async ({ key, value, expiresAt }: SignedRecord): Promise<void> => {
     const isDeletedOrExpired = value === null || (expiresAt ?? Infinity) <= Date.now();
     if (isDeletedOrExpired) return;
@@ -85,6 +93,7 @@ export async function restoreCluster(
     if (isUnchanged) unchanged += 1;
     else await writer.add({ key, value, expiresAt });
     currentFingerprints.delete(key);
+    restoredKeys.add(key);
   };
   for await (const record of readWinningRecords(file, content)) await restoreRecord(record);
   await writer.flush();
@@ -92,7 +101,10 @@ export async function restoreCluster(
 
   // The backup omits these keys because their values were unreadable when it was made. The keys did exist, so they must
   // not be deleted.
-  for (const key of content.omittedKeys) currentFingerprints.delete(key);
+  for (const key of content.omittedKeys) {
+    currentFingerprints.delete(key);
+    restoredKeys.add(key);
+  }
 
   if (options.shouldDeleteOtherKeys) {
     for (const key of currentFingerprints.keys()) await writer.add({ key, value: null });
@@ -100,13 +112,44 @@ export async function restoreCluster(
   await writer.flush();
   const deleted = writer.acceptedCount - written;
 
+  const keepsValue = (key: string): boolean =>
+    restoredKeys.has(key) || (!options.shouldDeleteOtherKeys && currentFingerprints.has(key));
+  await sendTombstones(file, cluster, keepsValue);
+
   return {
     written,
     deleted,
     unchanged,
     others: currentFingerprints.size - deleted,
     refused: writer.refusedKeys,
+    has_proof_of_deletes: content.history !== null,
   };
+}
+
+/** Sends the backup's live and collected tombstones, except for the keys whose value must stay. */
+async function sendTombstones(
+  file: BackupFile,
+  cluster: ClusterClient,
+  keepsValue: (key: string) => boolean,
+): Promise<void> {
+  let batch: SignedRecord[] = [];
+  let batchBytes = 0;
+  for await (const part of readBackupParts(file)) {
+    if (part.type !== 'records' && part.type !== 'collected') continue;
+
+    for (const record of part.records) {
+      if (record.value !== null || isReserved(record.key) || keepsValue(record.key)) continue;
+
+      batch.push(record);
+      batchBytes += record.bytes.length;
+      if (batch.length < MAX_BATCH_ENTRIES && batchBytes < MAX_BATCH_BYTES) continue;
+
+      await cluster.addTombstones(batch);
+      batch = [];
+      batchBytes = 0;
+    }
+  }
+  if (batch.length > 0) await cluster.addTombstones(batch);
 }
 
 /**

@@ -10,6 +10,7 @@ import { SCAN_LOOKAHEAD_BYTES, scanBackup } from '../protocol/backup/scan.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { StateNote } from '../protocol/state/proof/state-note.ts';
 import { trustStoredRecord, type VerifiedRecord } from '../protocol/state/record.ts';
+import type { ReplicaHistory } from '../protocol/state/replacement-checker.ts';
 import { readBackupParts, verifyBackup } from './backup-file.ts';
 import type { StoreFile } from './store-file.ts';
 
@@ -31,7 +32,9 @@ export interface OpenedBackup {
   /** What is wrong with the file, or null if the file is intact. */
   readonly damage: BackupDamage | null;
   readonly hasRecords: boolean;
-  /** The records that no later part of the backup has replaced. They can be iterated only once. */
+  /** Null unless the file is intact and has a history. In a damaged file, lost records would look like deleted ones. */
+  readonly history: ReplicaHistory | null;
+  /** The records and collected tombstones that no later part of the backup has replaced. They can be iterated once. */
   readonly records: AsyncIterable<VerifiedRecord>;
 }
 
@@ -47,7 +50,13 @@ export async function openBackup(file: StoreFile): Promise<OpenedBackup> {
   try {
     const content = await verifyBackup(file.path);
     const records = readLiveRecords(readBackupParts(file.path), content);
-    return { note: content.note, damage: null, hasRecords: content.keyCount > 0, records };
+    return {
+      note: content.note,
+      history: content.history,
+      damage: null,
+      hasRecords: content.keyCount > 0,
+      records,
+    };
   } catch (error) {
     const isDamaged = error instanceof CodecError || getErrorCode(error) === 'EIO';
     if (!isDamaged) throw error;
@@ -77,6 +86,7 @@ async function openDamagedBackup(file: StoreFile, reason: string): Promise<Opene
   const damage = { reason, isComplete: content.root === note?.root };
   return {
     note,
+    history: null,
     damage,
     hasRecords: content.keyCount > 0,
     records: readLiveRecords(scanFile(file), content),
@@ -93,12 +103,12 @@ async function* readLiveRecords(
   content: BackupContent,
 ): AsyncIterable<VerifiedRecord> {
   for await (const part of parts) {
-    if (part.type !== 'records') continue;
+    if (part.type !== 'records' && part.type !== 'collected') continue;
 
     for (const record of part.records) {
       // `content` holds only the records of the final state. So `remove` returns false for a record that was replaced
       // later, and for a second copy of a record.
-      const isLive = content.remove(record);
+      const isLive = content.remove(record, part.type);
       if (isLive) yield trustStoredRecord(record);
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Restores a backup into the state directory of a node that is not running, for `aethel restore`. The records keep
- * their authors, versions and signatures.
+ * their authors, versions and signatures, and the store gets the backup's proof of deletes.
  *
  * If the directory is empty, the restored node is a new member of the cluster, because a backup contains no private
  * key. A backup can also replace the store (the database) of a stopped node. That node keeps its identity and serves
@@ -18,7 +18,9 @@ import { flushDirectory } from '../system/files.ts';
 import { AUDIT_FILE, AuditLog } from '../observe/audit-log.ts';
 import type { StoreMeta } from '../ports.ts';
 import { parseAuditEndHash, getAuditEndKey } from '../protocol/members/audit-end.ts';
-import { toStoredForm } from '../protocol/state/stored-form.ts';
+import { HASH_BYTES } from '../protocol/state/log/commit-tree.ts';
+import { encodeMetadata } from '../protocol/state/metadata.ts';
+import { toCollectedForm, toStoredForm } from '../protocol/state/stored-form.ts';
 import { findWinningRecord } from '../protocol/state/merge.ts';
 import type { StateNote } from '../protocol/state/proof/state-note.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
@@ -57,11 +59,14 @@ interface DirectoryRestoreResult {
   readonly recordCount: number;
   /** The path to which the old store was moved, or null if there was no old store. */
   readonly oldStorePath: string | null;
+  /** False for a backup in version 2 of the format. */
+  readonly hasProofOfDeletes: boolean;
 }
 
 /** Describes a restored store that is complete, but still has its temporary name. */
 interface TemporaryStore {
   readonly recordCount: number;
+  readonly hasProofOfDeletes: boolean;
   /** The signed summary at the end of the backup. */
   readonly note: StateNote;
   /** The records in which the nodes have published the hash of the last line of their audit logs. */
@@ -108,7 +113,7 @@ export async function restoreDirectory(
   // The marker file records that the directory has a store. `removeLoss` deletes any note that the old store was lost.
   writeStoreMarker(stateDir);
   removeLoss(stateDir);
-  return { recordCount: newStore.recordCount, oldStorePath };
+  return { recordCount: newStore.recordCount, oldStorePath, hasProofOfDeletes: newStore.hasProofOfDeletes };
 }
 
 /** Returns the path under which a replaced store is kept. The name contains the current time. */
@@ -177,6 +182,7 @@ async function appendToAuditLog(
 async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<TemporaryStore> {
   // The first pass returns an index of the backup's live records, which are those that no later record has replaced.
   const liveRecordIndex = await verifyBackup(file);
+  const { note, history } = liveRecordIndex;
 
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   const temporaryPath = join(stateDir, RESTORE_DRAFT_DIR);
@@ -186,18 +192,26 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
   const auditEndRecords: SignedRecord[] = [];
   // A store keys its records by serial numbers, which start at 1.
   let lastSerial = 0;
+  let recordCount = 0;
   let pendingRecords: { readonly serial: number; readonly bytes: Uint8Array }[] = [];
   let pendingBytes = 0;
   try {
     for await (const part of readBackupParts(file)) {
-      if (part.type !== 'records') continue;
+      if (part.type !== 'records' && part.type !== 'collected') continue;
 
       // `remove` returns whether the record was in the index. This skips replaced records and duplicates.
-      const liveRecords = part.records.filter((record) => liveRecordIndex.remove(record));
-      auditEndRecords.push(...liveRecords.filter(isAuditEndRecord));
-      for (const record of liveRecords) {
+      const records = part.records.filter((record) => liveRecordIndex.remove(record, part.type));
+      const areLive = part.type === 'records';
+      if (areLive) {
+        recordCount += records.length;
+        auditEndRecords.push(...records.filter(isAuditEndRecord));
+      }
+      for (const record of records) {
         lastSerial += 1;
-        pendingRecords.push({ serial: lastSerial, bytes: toStoredForm(record) });
+        pendingRecords.push({
+          serial: lastSerial,
+          bytes: toStoredForm(areLive ? record : toCollectedForm(record)),
+        });
         pendingBytes += record.bytes.length;
       }
 
@@ -207,7 +221,13 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
         pendingBytes = 0;
       }
     }
-    await storage.write({ put: pendingRecords, remove: [], meta: INITIAL_STORE_META });
+
+    // A hash of zeros means that no commit of this node is known.
+    const metadata =
+      history === null
+        ? null
+        : encodeMetadata({ ...history, lastCommitHash: new Uint8Array(HASH_BYTES), members: [] });
+    await storage.write({ put: pendingRecords, remove: [], meta: { ...INITIAL_STORE_META, metadata } });
   } finally {
     await storage.close();
   }
@@ -218,7 +238,7 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
       'the backup was changed while it was read, so nothing was restored; make sure that ' +
         'no program writes to the backup file, then restore again',
     );
-  return { recordCount: lastSerial, note: liveRecordIndex.note, auditEndRecords };
+  return { recordCount, hasProofOfDeletes: history !== null, note, auditEndRecords };
 }
 
 /** Returns whether the author of this record uses it to publish the last line of its own audit log. */

@@ -173,20 +173,14 @@ async function* assembleBackup(
   }
 
   const writer = new BackupWriter();
-  yield writer.begin();
-
-  for await (const records of readResumableRecords(earlierAttempts)) {
-    // `delete` returns true only the first time, so a record that two attempts received is copied once.
-    const missingRecords = records.filter((record) => missingIds.delete(record.id));
-    yield writer.encodeRecords(missingRecords);
-  }
-
-  // Copy all parts except `held`. `omitted` lists the keys that the node could not read, and `end` has the node's
-  // signature.
   for await (const part of readBackupParts(lastAttempt)) {
-    if (part.type === 'anew') yield writer.encodeSupersededKeys(part.paths);
-    if (part.type === 'records') yield writer.encodeRecords(part.records);
-    if (part.type === 'omitted') yield writer.encodeOmittedKeys(part.keys);
-    if (part.type === 'end') yield writer.end(part.text);
+    if (part.type !== 'held') yield writer.copy(part);
+    if (part.type !== 'begin') continue;
+
+    for await (const records of readResumableRecords(earlierAttempts)) {
+      // `delete` returns true only the first time, so a record that two attempts received is copied once.
+      const missingRecords = records.filter((record) => missingIds.delete(record.id));
+      yield writer.encodeRecords(missingRecords);
+    }
   }
 }

@@ -10,6 +10,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { STORED_RECORD_OFFSET } from '../protocol/state/stored-form.ts';
 import { RecordBodies } from '../protocol/state/memory/record-bodies.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
+import type { ReplicaHistory } from '../protocol/state/replacement-checker.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
 import { createIdentityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { writeBackup } from '../runtime/backup.ts';
@@ -57,9 +58,11 @@ export class Salvage {
   /** Tracks which source each record came from. */
   readonly #provenance = new Provenance();
   readonly #sourcesByStore = new Map<StoreFile, SalvageSource>();
+  /** The histories of the intact backups. They are added last, so that the order of the sources does not matter. */
+  readonly #histories: ReplicaHistory[] = [];
   #mergedRecordCount = 0;
 
-  async addBackup(path: string, { records, note }: OpenedBackup): Promise<void> {
+  async addBackup(path: string, { records, note, history }: OpenedBackup): Promise<void> {
     const source = this.#provenance.addSource(path, 'backup');
     // The signed note at the end of a backup states which node made the backup, and when.
     if (note !== null) {
@@ -71,6 +74,7 @@ export class Salvage {
       this.#provenance.addRecord(source, record, 'intact');
       await this.#mergeRecord(record);
     }
+    if (history !== null) this.#histories.push(history);
   }
 
   /** Merges the records in the intact part of a store. */
@@ -110,6 +114,8 @@ export class Salvage {
 
   /** Yields the bytes of a backup of the merged state. */
   createBackup(): AsyncGenerator<Uint8Array, void, undefined> {
+    for (const history of this.#histories) this.state.addHistory(history);
+
     // `writeBackup` expects the driver of a running node. This stub reports that the state is on disk and never
     // changes.
     const driver = {

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { BatchWriter, restoreCluster, type ClusterClient } from '../backup/cluster-restore.ts';
 import { restoreDirectory } from '../backup/directory-restore.ts';
 import { verifyBackup, type BackupFile } from '../backup/backup-file.ts';
-import { CommandError, EXIT_CODE } from '../errors.ts';
+import { CommandError, EXIT_CODE, RefusedError } from '../errors.ts';
 import { BackupFormatError } from '../protocol/backup/format.ts';
 import { CodecError } from '../protocol/codec.ts';
 import { RESTORE_DRAFT_DIR, RESTORED_SLOT } from '../storage/state-directory.ts';
@@ -25,6 +25,10 @@ import { assertValidSettings, readLocalSetting } from './settings.ts';
 /** An error message lists at most this many of the keys that the node refused. */
 const MAX_REFUSED_KEYS_SHOWN = 10;
 const SALVAGE_ADVICE = 'run "aethel salvage FILE --out NEW" to copy its intact records to a new backup';
+const MISSING_PROOF_WARNING =
+  'this backup has an older format without proof of deletes. A node with data from before the backup could bring ' +
+  'deleted values back, so empty the state directory of such a node before you start it';
+const STATUS_NOT_FOUND = 404;
 /** The options of `restore` that are valid only together with `--cluster`. */
 const CLUSTER_ONLY_OPTIONS = ['delete-others', 'at', 'token-file', 'ca-file', 'cert-file'];
 
@@ -181,6 +185,7 @@ async function restoreIntoCluster(context: CommandContext, file: BackupFile): Pr
     `${written} keys written, ${deleted} deleted, ${unchanged} unchanged${otherKeysNote}`,
     result,
   );
+  if (!result.has_proof_of_deletes) context.warn(MISSING_PROOF_WARNING);
   assertNoneRefused(result.refused);
 }
 
@@ -192,6 +197,7 @@ async function restoreIntoStateDirectory(context: CommandContext, file: BackupFi
   const oldStoreNote = result.oldStorePath === null ? '' : `; the old store is now ${result.oldStorePath}`;
   const json = { directory, records: result.recordCount, replaced: result.oldStorePath };
   context.printResult(`${result.recordCount} records restored into ${directory}${oldStoreNote}`, json);
+  if (!result.hasProofOfDeletes) context.warn(MISSING_PROOF_WARNING);
 }
 
 async function runImport(context: CommandContext): Promise<undefined> {
@@ -236,6 +242,7 @@ function assertNoneRefused(refusedKeys: readonly string[]): void {
 
 /** Implements the operations of a restore or an import with the HTTP API of the node that the command addresses. */
 function createClusterClient(context: CommandContext): ClusterClient {
+  let acceptsTombstones = true;
   return {
     recordRestore: async ({ root, peerId, timestamp }) => {
       const body = JSON.stringify({
@@ -248,6 +255,22 @@ function createClusterClient(context: CommandContext): ClusterClient {
     },
     listEntries: () => fetchAllEntries(context.createClient()),
     write: (entries) => writeEntries(context.createClient(), entries),
+    addTombstones: async (records) => {
+      if (!acceptsTombstones) return;
+
+      const body = JSON.stringify({
+        tombstones: records.map(({ bytes }) => Buffer.from(bytes).toString('base64')),
+      });
+      try {
+        await context.createClient().request('/api/lattice/tombstones', { method: 'POST', body });
+      } catch (error) {
+        if (!(error instanceof RefusedError) || error.status !== STATUS_NOT_FOUND) throw error;
+        acceptsTombstones = false;
+        context.warn(
+          'this node is too old to take the proof of deletes; upgrade it, and run the command again',
+        );
+      }
+    },
   };
 }
 

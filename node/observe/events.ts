@@ -302,6 +302,16 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
             'from other members. Check this node’s disk',
         ],
       };
+    case 'deleted_again':
+      return {
+        level: 'warn',
+        tag: 'RECONCILIATION',
+        lines: [
+          `member ${event.peer} still had ${pluralize(event.records, 'value')} that the cluster deleted long ago, ` +
+            'so this node has repeated the delete. That member was absent for long, or runs on an old copy of its data',
+          `  Keys: ${event.keys.map(formatKey).join(', ')}`,
+        ],
+      };
     case 'disputed': {
       const valuesText = pluralize(event.records, 'value');
       return {

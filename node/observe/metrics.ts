@@ -341,6 +341,7 @@ export class NodeMetrics {
       case 'restored':
       case 'member':
       case 'collected':
+      case 'deleted_again':
       case 'clock':
       case 'stamps':
       case 'twin':
@@ -557,6 +558,7 @@ export function instrumentApi(
     watch: (...args) => api.watch(...args),
     getStatus: (...args) => api.getStatus(...args),
     forceMode: (...args) => api.forceMode(...args),
+    addTombstones: (...args) => api.addTombstones(...args),
     applyCertificates: (...args) => api.applyCertificates(...args),
     applyMembershipDecision: (...args) => api.applyMembershipDecision(...args),
     leaveCluster: (...args) => api.leaveCluster(...args),

@@ -79,6 +79,8 @@ export interface CoreOptions {
   readonly maxStateBytes?: number;
   /** The maximum size of the records in the store. By default, there is no limit. */
   readonly maxStoreBytes?: number;
+  /** How many collected tombstones are kept as proof of deletes. The default is `MAX_COLLECTED_TOMBSTONES`. */
+  readonly maxCollectedTombstones?: number;
 }
 
 /** The data that the store saves in addition to the records. The core restores this data when it starts. */

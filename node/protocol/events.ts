@@ -173,6 +173,14 @@ export type LatticeEvent =
       /** A sample of the affected keys. */
       readonly keys: readonly string[];
     }
+  /** A peer has offered values whose tombstones this node has forgotten, so this node has written new tombstones. */
+  | {
+      readonly type: 'deleted_again';
+      readonly peer: NodeId;
+      readonly records: number;
+      /** A sample of the affected keys. */
+      readonly keys: readonly string[];
+    }
   /** The result of checking this node's wall clock has changed. `isSane` is whether the clock is considered correct. */
   | { readonly type: 'clock'; readonly isSane: boolean; readonly offsetMs: number }
   /**

@@ -355,7 +355,7 @@ export type Input =
       /** True if `peer` is this node, and the other process is the older of the two. */
       readonly isOlder: boolean;
     }
-  /** The operator has submitted signed certificates that admit or revoke members. See members/certificate.ts. */
+  /** An operator has submitted signed records: certificates (members/certificate.ts), or the tombstones of a backup. */
   | { readonly type: 'certified'; readonly records: readonly VerifiedRecord[] }
   /** The operator forces the use of one lung. A `mode` of null restores the automatic choice. */
   | { readonly type: 'force'; readonly mode: 'P2P' | 'HTTP' | null };

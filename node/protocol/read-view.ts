@@ -145,6 +145,7 @@ export type StateView = Pick<
   | 'countSiblings'
   | 'countKeys'
   | 'tombstoneCount'
+  | 'collectedTombstones'
   | 'trie'
   | 'vector'
   | 'getKeyVersion'

@@ -20,6 +20,7 @@ import { Zones } from './members/zones.ts';
 import { CurrentMode } from './mode/current-mode.ts';
 import { createAcknowledgementSigner } from './state/acknowledgement.ts';
 import { RecordBodies } from './state/memory/record-bodies.ts';
+import { MAX_COLLECTED_TOMBSTONES } from './state/options.ts';
 import { Replica } from './state/replica.ts';
 import type { VersionVector } from './state/version-vector.ts';
 import { Step } from './step.ts';
@@ -103,7 +104,7 @@ export interface WiredModules {
 /** Creates all modules of one core, and gives each module the functions that it needs from the other modules. */
 export function wireModules(dependencies: CoreDependencies, options: CoreOptions): WiredModules {
   const { self, rng } = dependencies;
-  const { policy, maxTimestampLeadMs } = options;
+  const { policy, maxTimestampLeadMs, maxCollectedTombstones = MAX_COLLECTED_TOMBSTONES } = options;
   const step = new Step();
 
   // These modules hold the records, and decide which records are accepted.
@@ -113,7 +114,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
   const hasSyncedWithAllMembers = (): boolean =>
     members.size > 0 && members.every((id) => reconciler.getStableSerial(id) > 0);
   const replica: Replica = new Replica(
-    { ...dependencies, bodies, hasAllOwnWrites: hasSyncedWithAllMembers },
+    { ...dependencies, bodies, hasAllOwnWrites: hasSyncedWithAllMembers, maxCollectedTombstones },
     {
       maxTimestampLeadMs,
       maxMemoryBytes: options.maxStateBytes ?? Infinity,
@@ -132,6 +133,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
   const recordFilter: RecordFilter = new RecordFilter(step, replica, refusals, siblingLimiter, {
     isKnownNode: (id) => contact.hasPeer(id) || members.has(id),
     onPeerLacksTombstone: (id) => reconciler.requestFullComparison(id),
+    canWrite: () => canWrite() && roster.isMember,
   });
 
   // These modules track the peers and the lungs.

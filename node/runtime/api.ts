@@ -50,6 +50,7 @@ import { needsQuorumMember } from '../protocol/sync/recovery.ts';
 import { copyVectorForPoll } from '../protocol/sync/gossip-progress.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { isBodyAvailable } from '../protocol/state/memory/record-bodies.ts';
+import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { createProofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
 
 /** Facts about the node that come from outside the runtime, such as from its settings and its transports. */
@@ -392,6 +393,19 @@ export class Api implements LatticeApi {
 
   forceMode(mode: 'P2P' | 'HTTP' | null): void {
     this.#dependencies.driver.dispatch({ type: 'force', mode });
+  }
+
+  async addTombstones(tombstones: readonly VerifiedRecord[]): Promise<boolean> {
+    const { driver, core } = this.#dependencies;
+    driver.dispatch({ type: 'certified', records: tombstones });
+    const isDurable = await driver.waitForFlush();
+    if (!isDurable && driver.failure !== null) throw driver.failure;
+
+    // A tombstone is not merged if the node has a later record of its key.
+    const { state } = core;
+    const hasRecordOfKey = (key: string): boolean =>
+      state.getLiveRecords(key, 'stub').length + state.collectedTombstones.getByKey(key).length > 0;
+    return tombstones.every(({ dot, key }) => state.vector.has(dot) || hasRecordOfKey(key));
   }
 
   async applyCertificates(certificates: readonly Uint8Array[]): ReturnType<LatticeApi['applyCertificates']> {

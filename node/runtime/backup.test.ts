@@ -4,6 +4,7 @@ import { testIdentity } from '../../test/support/records.ts';
 import type { Clock } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
+import type { Replica } from '../protocol/state/replica.ts';
 import { BACKUP_OPTIONS, writeBackup } from './backup.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 
@@ -27,6 +28,37 @@ it('ends whole although far more keys change during the walk than may wait', asy
   }
   expect(2 * pieces.length).toBeGreaterThan(OPTIONS.maxChangedKeys);
   expect(readBackup(Buffer.concat(pieces)).note.root).toBe(rootAtEnd);
+});
+
+it('holds the collected tombstones of its last moment, although they change during the walk', async () => {
+  const { core, backup, write } = await nodeWith(700);
+  const replica = core.state as Replica;
+  const collect = async (keys: readonly string[]): Promise<void> => {
+    await write(keys, null);
+    replica.collectTombstones(Infinity, Infinity, Infinity);
+  };
+  await collect(Array.from({ length: 600 }, (_, n) => `old/${n}`));
+  // The driver notices the collection in its next step, which must come before the backup.
+  await write(['other']);
+  const listCollected = () => replica.collectedTombstones.listAfter(0, Infinity).map(({ record }) => record);
+  const allTombstones = new Map(listCollected().map((record) => [record.id, record]));
+
+  const pieces: Uint8Array[] = [];
+  let idsAtEnd: readonly string[] = [];
+  for await (const piece of backup) {
+    pieces.push(piece);
+    idsAtEnd = listCollected().map(({ id }) => id);
+    // A write replaces the collected tombstone of its key.
+    await write([`old/${pieces.length}`]);
+    await collect([`old/${600 + pieces.length}`]);
+    for (const record of listCollected()) allTombstones.set(record.id, record);
+  }
+
+  const content = readBackup(Buffer.concat(pieces));
+  const backedUp = [...allTombstones.values()].filter((record) => content.remove(record, 'collected'));
+  expect(allTombstones.size).toBeGreaterThan(idsAtEnd.length);
+  expect(backedUp.map(({ id }) => id).toSorted()).toEqual(idsAtEnd.toSorted());
+  expect(backedUp.every(({ dot }) => content.history?.vector.has(dot))).toBe(true);
 });
 
 it.each([
@@ -84,9 +116,9 @@ async function nodeWith(keys: number) {
   const logger = { error() {}, warn() {}, info() {}, debug() {} };
   const batchWriter = { writeRecords: async (): Promise<void> => undefined };
   const driver = new Driver({ core, batchWriter, clock, logger, emit() {}, lungs: {} }, DRIVER_DEFAULTS);
-  const write = (names: readonly string[]): Promise<unknown> =>
+  const write = (names: readonly string[], value: string | null = '"a value"'): Promise<unknown> =>
     driver.write(
-      names.map((key) => ({ key, value: '"a value"' })),
+      names.map((key) => ({ key, value })),
       null,
     );
   for (let i = 0; i < keys; i += 100) await write(Array.from({ length: 100 }, (_, n) => `old/${i + n}`));

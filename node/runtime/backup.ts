@@ -5,6 +5,8 @@
  * The backup scans the live records (those that no later write has replaced) once, a page at a time. It pauses after
  * each page. While clients write, the pauses limit it to a twentieth of the main thread's time.
  *
+ * The collected tombstones follow in the same way, so that a restored node can still prove its deletes (ADR 36).
+ *
  * Keys that change during the scan are sent again. A final, synchronous step sends the last few changed keys and the
  * signed Merkle root of the state. The file therefore holds exactly the state of that moment.
  *
@@ -18,6 +20,7 @@ import { isBodyAvailable } from '../protocol/state/memory/record-bodies.ts';
 import { computeKeyPath } from '../protocol/state/merkle.ts';
 import type { Dot, SignedRecord } from '../protocol/state/record.ts';
 import { writeStateNote } from '../protocol/state/proof/state-note.ts';
+import { VersionVector } from '../protocol/state/version-vector.ts';
 import type { Driver } from './driver.ts';
 
 /** The state that a backup reads, and the identity that signs its root. */
@@ -72,6 +75,8 @@ export const BACKUP_OPTIONS = {
  * part costs about 300 bytes for the signature and the hashes that link the records to it.
  */
 const MAX_RECORDS_PER_PART = 64;
+/** The number of collected tombstones that are read in one step, which takes about as long as a page of records. */
+const TOMBSTONES_PER_PAGE = 512;
 /** The maximum number of omitted keys in one part. Even the longest keys then stay below the size limit of a part. */
 const MAX_OMITTED_KEYS_PER_PART = 1_000;
 
@@ -170,15 +175,11 @@ async function* generatePages(
   try {
     yield context.writer.begin();
 
-    // The scan covers the records that exist now, which the version vector lists. The listener above picks up records
-    // that arrive later.
-    const vectorAtStart = state.vector.clone();
-    let cursor: Dot | null = null;
-    do {
+    const pages = scanState(context, resumePoint);
+    for (;;) {
       const startedAtMs = performance.now();
-      const page = readScanPage(context, state.iterateLiveDots(vectorAtStart, cursor));
-      cursor = page.nextCursor;
-      const bytes = encodeScanPage(context, page.records, resumePoint);
+      const { done: isScanFinished, value: bytes } = pages.next();
+      if (isScanFinished === true) break;
       const workMs = performance.now() - startedAtMs;
       yield bytes;
 
@@ -188,13 +189,56 @@ async function* generatePages(
       await new Promise<void>((resolve) => clock.setTimer(pauseMs, resolve));
 
       yield* resendChangedKeys(context, options.maxDeferredKeys, options);
-    } while (cursor !== null);
+    }
 
     yield* resendChangedKeys(context, options.maxKeysInFinalStep, options);
     yield encodeFinalParts(context, dependencies);
   } finally {
     unsubscribe();
   }
+}
+
+/**
+ * Yields pages with the live records and the collected tombstones that exist when the scan begins. The state may change
+ * between two pages. Whatever is added later belongs to a changed key, which is sent separately.
+ */
+function* scanState(
+  context: BackupContext,
+  resumePoint: ResumePosition,
+): Generator<Uint8Array, void, undefined> {
+  const { state, writer } = context;
+  const vectorAtStart = state.vector.clone();
+  const lastSerialAtStart = state.lastSerial;
+
+  let cursor: Dot | null = null;
+  do {
+    const page = readScanPage(context, state.iterateLiveDots(vectorAtStart, cursor));
+    cursor = page.nextCursor;
+    yield encodeScanPage(context, page.records, resumePoint);
+  } while (cursor !== null);
+
+  let afterSerial = 0;
+  while (afterSerial < lastSerialAtStart) {
+    const page = state.collectedTombstones.listAfter(afterSerial, TOMBSTONES_PER_PAGE);
+    if (page.length === 0) return;
+
+    afterSerial = page.at(-1)?.serial ?? Infinity;
+    yield encodeTombstones(
+      writer,
+      page.map(({ record }) => record),
+    );
+  }
+}
+
+function encodeTombstones(writer: BackupWriter, tombstones: readonly SignedRecord[]): Uint8Array {
+  const sortedTombstones = tombstones.toSorted(compareByAuthorAndSequence);
+  const chunks: Uint8Array[] = [];
+  for (let start = 0; start < sortedTombstones.length; start += MAX_RECORDS_PER_PART) {
+    chunks.push(
+      writer.encodeCollectedTombstones(sortedTombstones.slice(start, start + MAX_RECORDS_PER_PART)),
+    );
+  }
+  return Buffer.concat(chunks);
 }
 
 /**
@@ -228,8 +272,8 @@ async function* resendChangedKeys(
 }
 
 /**
- * Encodes the end of the file: the remaining changed keys, the omitted keys and the signed root. This function is
- * synchronous, so the state cannot change before the root is signed.
+ * Encodes the end of the file: the remaining changed keys, the omitted keys, the history and the signed root. This
+ * function is synchronous, so the state cannot change before the root is signed.
  */
 function encodeFinalParts(context: BackupContext, { driver, identity }: BackupDependencies): Uint8Array {
   const { writer, state, changedKeys, damagedKeys } = context;
@@ -253,6 +297,11 @@ function encodeFinalParts(context: BackupContext, { driver, identity }: BackupDe
   const keysWithLostValue = omittedKeys.filter((key) => state.hasValue(key) && !hasReadableValue(key));
   const size = state.countKeys() - keysWithLostValue.length;
   const root = state.computeRootWithout(lostRecords);
+  // With its vector, a node that is restored from this file would take the omitted records for deleted.
+  const vector = lostRecords.length === 0 ? state.vector : new VersionVector();
+  const { newestForgottenWallMs } = state.collectedTombstones;
+  parts.push(writer.encodeHistory({ vector, newestForgottenWallMs }, root, identity));
+
   // The signed note also states where this node's log of commits ends.
   const logEnd = state.log.end;
   const signedNote = writeStateNote({ size, root, timestamp: driver.getNow().wallMs, log: logEnd }, identity);
@@ -305,6 +354,7 @@ function takeChangedKeysPage(context: BackupContext): Uint8Array {
   const { writer, state, pageBytes, changedKeys, damagedKeys } = context;
   const merklePaths: string[] = [];
   const records: SignedRecord[] = [];
+  const tombstones: SignedRecord[] = [];
   let totalBytes = 0;
 
   for (const key of changedKeys) {
@@ -314,12 +364,20 @@ function takeChangedKeysPage(context: BackupContext): Uint8Array {
       records.push(record);
       totalBytes += record.bytes.length;
     }
+    for (const tombstone of state.collectedTombstones.getByKey(key)) {
+      tombstones.push(tombstone);
+      totalBytes += tombstone.bytes.length;
+    }
     if (totalBytes >= pageBytes) break;
   }
 
   // Records that were signed together share one signature in the file only if they are adjacent.
   records.sort(compareByAuthorAndSequence);
-  return Buffer.concat([writer.encodeSupersededKeys(merklePaths), writer.encodeRecords(records)]);
+  return Buffer.concat([
+    writer.encodeSupersededKeys(merklePaths),
+    writer.encodeRecords(records),
+    encodeTombstones(writer, tombstones),
+  ]);
 }
 
 /** Returns the records whose values the store can read, and adds the keys of the other records to `damagedKeys`. */

@@ -100,6 +100,8 @@ export function describeEvent(event: LatticeEvent, getNodeName: NodeNameLookup):
       return event.recoveredFrom ? `has recovered from ${getNodeName(event.recoveredFrom)}` : 'has caught up';
     case 'damaged':
       return `finds ${formatCount(event.values, 'damaged value')} in its store`;
+    case 'deleted_again':
+      return `deletes ${formatCount(event.records, 'value')} of ${getNodeName(event.peer)} again`;
     case 'disputed': {
       const valuesText = formatCount(event.records, 'value');
       return `keeps ${valuesText} that ${getNodeName(event.peer)} says were replaced, without a proof`;

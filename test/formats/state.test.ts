@@ -2,6 +2,8 @@
  * A real node starts on the state directory of 1.0, and on its backup. Both come from test identity 1, which was killed
  * after it had merged the writes of identity 2. The store also has a collected tombstone and two pages of the commit
  * log. The backup begins with a record that an `anew` part withdraws.
+ *
+ * The fixtures of the later releases come from a sole node that was killed. Each has a live and a collected tombstone.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +14,7 @@ import { AUDIT_FILE } from '../../node/observe/audit-log.ts';
 import { checkAuditLog } from '../../node/observe/audit-check.ts';
 import { BackupReader, BackupWriter } from '../../node/protocol/backup/format.ts';
 import { decodeMetadata } from '../../node/protocol/state/metadata.ts';
+import { StoredFormReader } from '../../node/protocol/state/stored-form.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
@@ -23,15 +26,18 @@ import { fixture, frozen, hex } from './fixtures.ts';
 const STATE = frozen<{ madeAtMs: number; root: string; backupRoot: string; log: object }>('state.json');
 const ada = testIdentity(1);
 const bob = testIdentity(2);
-const ENTRIES = {
+const COMMON_ENTRIES = {
   'plain/ação': { value: { cents: 1250, tags: ['a', null] } },
   counter: { value: 70 },
-  conflict: { value: 'of bob', siblings: [{ value: 'of ada' }] },
   expiring: { value: 'until 2030', expires_at: Date.UTC(2030, 0) },
   large: { value: 'large '.repeat(2_000) },
-  'batch/19': { value: 19 },
   deleted: { status: 404 },
   collected: { status: 404 },
+};
+const ENTRIES = {
+  ...COMMON_ENTRIES,
+  conflict: { value: 'of bob', siblings: [{ value: 'of ada' }] },
+  'batch/19': { value: 19 },
   withdrawn: { status: 404 },
 };
 
@@ -79,15 +85,48 @@ describe('the backup of 1.0', () => {
   it('is written again byte for byte', () => {
     const bytes = readFileSync(file);
     const writer = new BackupWriter();
-    const parts = [writer.begin()];
-    for (const part of new BackupReader().push(bytes)) {
-      if (part.type === 'anew') parts.push(writer.encodeSupersededKeys(part.paths));
-      if (part.type === 'records') parts.push(writer.encodeRecords(part.records));
-      if (part.type === 'end') parts.push(writer.end(part.text));
-    }
+    const parts = [...new BackupReader().push(bytes)].map((part) => writer.copy(part));
     expect(hex(Buffer.concat(parts))).toBe(hex(bytes));
   });
 });
+
+describe.each([
+  ['2.0', false],
+  ['3.0', false],
+  ['4.0', true],
+])('release %s', (release, hasProofOfDeletes) => {
+  const { madeAtMs, root, backupRoot } = frozen<typeof STATE>('state.json', release);
+
+  it('has a state directory that gives its root and values, and keeps its collected tombstone', async () => {
+    const directory = newDirectory();
+    extractSync({ file: fixture('state.tar.gz', release), cwd: directory });
+    expect(await listCollectedKeys(directory)).toEqual(['collected']);
+
+    await expectState(await serve(directory, madeAtMs), root, COMMON_ENTRIES, 4);
+  });
+
+  it('has a backup that restores to its root and values', async () => {
+    const directory = newDirectory();
+    const result = await restoreDirectory(directory, fixture('backup.bin', release));
+    expect(result).toMatchObject({ hasProofOfDeletes });
+    expect(await listCollectedKeys(directory)).toEqual(hasProofOfDeletes ? ['collected'] : []);
+
+    await expectState(await serve(directory, madeAtMs), backupRoot, COMMON_ENTRIES, 4);
+  });
+});
+
+async function listCollectedKeys(directory: string): Promise<readonly string[]> {
+  const storage = await LmdbStorage.open(join(directory, 'store'));
+  try {
+    const keys = Array.from(
+      storage.load().records,
+      ({ bytes }) => new StoredFormReader(bytes).collectedTombstone?.key,
+    );
+    return keys.filter((key) => key !== undefined);
+  } finally {
+    await storage.close();
+  }
+}
 
 /** A copy. The archive has no key, and git would not keep a key's mode. */
 function stateDirectory(): string {
@@ -98,13 +137,21 @@ function stateDirectory(): string {
 }
 
 /** The node's clock stands at the time of the fixture, so nothing expires or is collected. @returns its URL */
-async function serve(directory: string): Promise<string> {
-  const NODE_OPTIONS = `--import=data:text/javascript,Date.now=()=>${STATE.madeAtMs}`;
+async function serve(directory: string, madeAtMs = STATE.madeAtMs): Promise<string> {
+  const NODE_OPTIONS = `--import=data:text/javascript,Date.now=()=>${madeAtMs}`;
   return (await startedNode(nodes, { AETHEL_STATE_DIR: directory, NODE_OPTIONS })).url;
 }
 
-async function expectState(url: string, root: string): Promise<void> {
-  expect((await talk(`${url}/api/lattice/state`)).body).toMatchObject({ merkle_root: root, state_size: 25 });
-  for (const [key, entry] of Object.entries(ENTRIES))
+async function expectState(
+  url: string,
+  root: string,
+  entries: Record<string, object> = ENTRIES,
+  size = 25,
+): Promise<void> {
+  expect((await talk(`${url}/api/lattice/state`)).body).toMatchObject({
+    merkle_root: root,
+    state_size: size,
+  });
+  for (const [key, entry] of Object.entries(entries))
     expect((await talk(keyUrl(url, key))).body).toMatchObject(entry);
 }

@@ -275,6 +275,11 @@ export class FakeLattice implements LatticeApi {
     this.#forced = mode;
   }
 
+  async addTombstones(): Promise<boolean> {
+    this.#assertWhole();
+    return true;
+  }
+
   async applyCertificates(): ReturnType<LatticeApi['applyCertificates']> {
     this.#assertWhole();
     return { ok: true };

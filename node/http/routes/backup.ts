@@ -5,6 +5,7 @@
  *   runs at a time.
  * - `POST /api/lattice/restores` only logs that an operator is restoring the cluster from a backup. The operator's tool
  *   then writes the old values as an ordinary client.
+ * - `POST /api/lattice/tombstones` takes the backup's proof of deletes, which a client cannot write.
  */
 import { once } from 'node:events';
 import type { Response, Router } from 'express';
@@ -12,6 +13,10 @@ import { HttpProblem } from '../../errors.ts';
 import type { LatticeApi, Logger } from '../../ports.ts';
 import type { ResumePosition } from '../../protocol/backup/format.ts';
 import type { NodeId } from '../../protocol/ids.ts';
+import { CodecError } from '../../protocol/codec.ts';
+import { decodeRecord, verifyRecord, type VerifiedRecord } from '../../protocol/state/record.ts';
+import { isReserved } from '../../protocol/state/reserved.ts';
+import { assertKeyIsWritable } from '../auth/auth.ts';
 import { readBody } from '../request/body.ts';
 import { MAX_STALLED_HEARTBEATS } from './event-streams.ts';
 import { createStoppingProblem } from '../middleware/problems.ts';
@@ -19,11 +24,12 @@ import { parseQuery } from '../request/query.ts';
 import { rejectMethodsExcept } from '../middleware/methods.ts';
 import { createStrictRouter, type RouteContext } from './context.ts';
 import { BackupQuery, NoQuery, RestoreRequest } from '../schemas.ts';
+import { TombstonesRequest } from '../schemas/backup.ts';
 import type { RestoreResponse } from '../schemas.ts';
 
 /** Creates the router for backups and restores. */
 export function createBackupRouter(context: RouteContext, logger: Pick<Logger, 'warn'>): Router {
-  const { api, closingSignal, authorizeOperator, recordOperatorAction, limits } = context;
+  const { api, closingSignal, authorizeOperator, authorizeWrite, recordOperatorAction, limits } = context;
   let isBackupRunning = false;
   const router = createStrictRouter();
 
@@ -80,7 +86,42 @@ export function createBackupRouter(context: RouteContext, logger: Pick<Logger, '
     })
     .all(rejectMethodsExcept('POST'));
 
+  router
+    .route('/api/lattice/tombstones')
+    .post(async (request, response: Response<RestoreResponse>) => {
+      authorizeOperator(request);
+      // Anybody can sign a tombstone, so submitting one needs the same right as a delete.
+      const writablePrefixes = authorizeWrite(request);
+      parseQuery(request, NoQuery);
+      const body = await readBody(request, TombstonesRequest, limits.maxBodyBytes);
+      const tombstones = body.tombstones.map(parseTombstone);
+      for (const { key } of tombstones) assertKeyIsWritable(writablePrefixes, key);
+
+      await api.waitUntilCaughtUp('all');
+      const areAllAccepted = await api.addTombstones(tombstones);
+      if (!areAllAccepted) {
+        throw new HttpProblem(
+          'unavailable',
+          'This node has refused some tombstones, because it is full or its clock is behind their timestamps. ' +
+            'Run `aethel doctor`, and then restore again.',
+        );
+      }
+      response.json({ success: true });
+    })
+    .all(rejectMethodsExcept('POST'));
+
   return router;
+}
+
+/** @throws HttpProblem unless the text is a correctly signed tombstone of a client's key, in base64. */
+function parseTombstone(text: string, index: number): VerifiedRecord {
+  try {
+    const record = verifyRecord(decodeRecord(Buffer.from(text, 'base64')));
+    if (record?.value === null && !isReserved(record.key)) return record;
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error;
+  }
+  throw new HttpProblem('bad-request', `tombstones[${index}] is not a correctly signed record of a delete.`);
 }
 
 /** Writes the backup file to the response. The download is aborted if the client stalls or the server closes. */

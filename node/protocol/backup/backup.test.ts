@@ -1,7 +1,12 @@
 import * as fc from 'fast-check';
 import { BACKED_UP, readBackup, SIGNER, testBackup } from '../../test/support/backup.ts';
+import { testRecord } from '../../../test/support/records.ts';
 import { CodecError } from '../codec.ts';
-import { BackupReader, BackupWriter } from './format.ts';
+import { MerkleTrie } from '../state/memory/merkle-trie.ts';
+import { writeStateNote } from '../state/proof/state-note.ts';
+import { VersionVector } from '../state/version-vector.ts';
+import { BackupReader, BackupWriter, type BackupPart } from './format.ts';
+import { scanBackup } from './scan.ts';
 
 const FILE = testBackup();
 
@@ -40,6 +45,48 @@ it('believes no file whose checksum is right, if the root or a record was signed
   const forged = { ...record, bytes: Uint8Array.from(record.bytes).fill(7, -8) };
   const file = Buffer.concat([writer.begin(), writer.encodeRecords([forged])]);
   expect(() => readBackup(file)).toThrow('wrong signature');
+});
+
+describe('the proof of deletes', () => {
+  const tombstone = testRecord({ author: SIGNER, key: 'deleted', value: null });
+  const root = new MerkleTrie().getRoot();
+  const original = new BackupWriter();
+  const vector = VersionVector.fromRange(SIGNER.id, 1, 9);
+  const file = Buffer.concat([
+    original.begin(),
+    original.encodeCollectedTombstones([tombstone]),
+    original.encodeHistory({ vector, newestForgottenWallMs: 7 }, root, SIGNER),
+    original.end(writeStateNote({ size: 0, root, timestamp: 1, log: null }, SIGNER)),
+  ]);
+
+  it('is outside the root', () => {
+    const content = readBackup(file);
+    expect([content.keyCount, content.remove(tombstone, 'collected')]).toEqual([0, true]);
+    expect([content.history?.newestForgottenWallMs, content.history?.vector.equals(vector)]).toEqual([
+      7,
+      true,
+    ]);
+  });
+
+  it.each<[string, (part: BackupPart) => readonly BackupPart[]]>([
+    ['its tombstones', (part) => (part.type === 'collected' ? [] : [part])],
+    ['its history', (part) => (part.type === 'history' ? [] : [part])],
+    ['both', (part) => (part.type === 'history' || part.type === 'collected' ? [] : [part])],
+    [
+      'the signed history',
+      (part) => [part.type === 'history' ? { ...part, body: Buffer.from(part.body).fill(1, 0, 1) } : part],
+    ],
+  ])('is refused without %s, even if the checksum is right', (_missing, change) => {
+    const writer = new BackupWriter();
+    const parts = [...new BackupReader().push(file)].flatMap(change);
+    expect(() => readBackup(Buffer.concat(parts.map((part) => writer.copy(part))))).toThrow(
+      'proof of deletes',
+    );
+  });
+
+  it('is found in a damaged file, and is not mistaken for live records', () => {
+    expect([...scanBackup(file.subarray(3))].map(({ type }) => type)).toEqual(['collected', 'end']);
+  });
 });
 
 it('refuses anything else with a CodecError', async () => {

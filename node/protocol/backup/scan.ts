@@ -1,9 +1,11 @@
 /**
  * Salvages the intact parts of a damaged backup file. A backup is a sequence of parts (format.ts), and the scan looks
- * for three kinds:
+ * for four kinds:
  *
  * - A `records` part holds groups of records.
  * - An `anew` part supersedes the earlier records of some keys, because those keys changed during the backup.
+ * - A `collected` part holds tombstones that are not part of the root. If the part is damaged, its intact groups are
+ *   found as ordinary records.
  * - The `end` part holds the note, which is the node's signed summary of its final state.
  *
  * The scan trusts neither the header of the file nor the length of any part. Instead, it checks at every offset whether
@@ -57,6 +59,14 @@ export function* scanBackup(
       continue;
     }
 
+    const collectedBody = findPartBody(bytes, offset, PART_KIND.collected);
+    const collectedPart = collectedBody && decodeIntactTombstones(collectedBody);
+    if (collectedBody !== null && collectedPart !== null) {
+      yield collectedPart;
+      offset += PART_HEADER_BYTES + collectedBody.length;
+      continue;
+    }
+
     const part = findAnewPart(bytes, offset) ?? findNote(bytes, offset);
     if (part !== null) yield part;
 
@@ -75,6 +85,14 @@ function findGroup(bytes: Buffer, offset: number): GroupMatch | null {
   if (records === null || !hasOnlyValidSignatures(records)) return null;
 
   return { records, endOffset: bytes.length - reader.remainingBytes };
+}
+
+/** Returns the `collected` part with this body, or null unless the body consists of correctly signed tombstones. */
+function decodeIntactTombstones(body: Buffer): BackupPart | null {
+  const part = tryDecode(() => decodePart(PART_KIND.collected, body));
+  const isIntact =
+    part?.type === 'collected' && part.records.length > 0 && hasOnlyValidSignatures(part.records);
+  return isIntact ? part : null;
 }
 
 /**

@@ -19,6 +19,7 @@ import {
 import { RecordStore } from './memory/record-store.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
+import type { StoredRecord } from './write.ts';
 
 const NO_TOMBSTONES: readonly SignedRecord[] = [];
 
@@ -52,6 +53,23 @@ export class CollectedTombstones {
   getByKey(key: string): readonly SignedRecord[] {
     if (this.#store === null || this.#store.count === 0) return NO_TOMBSTONES;
     return this.#store.getLiveRecords(key);
+  }
+
+  /**
+   * Lists up to `maxCount` tombstones, oldest first, each with its serial number.
+   *
+   * @param afterSerial The serial number after which to begin, or 0 to begin with the oldest tombstone.
+   */
+  listAfter(afterSerial: number, maxCount: number): readonly StoredRecord[] {
+    const tombstones: StoredRecord[] = [];
+    for (const listOffset of this.#list.iterateOffsets()) {
+      if (tombstones.length === maxCount) break;
+
+      const serial = this.#list.getSerial(listOffset);
+      const record = serial > afterSerial ? this.#store?.findRecord(this.#list.getId(listOffset)) : null;
+      if (record) tombstones.push({ serial, record });
+    }
+    return tombstones;
   }
 
   add(serial: number, tombstone: SignedRecord): void {

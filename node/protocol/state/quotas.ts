@@ -4,7 +4,7 @@
  * implements the two quotas.
  */
 import { getUnsealedLength } from './former-record.ts';
-import { DEADLINE_BYTES } from './options.ts';
+import { DEADLINE_BYTES, TOMBSTONE_ALLOWANCE } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
 import { Quota, type LiveRecordLookup } from './quota.ts';
 import type { SignedRecord } from './record.ts';
@@ -107,5 +107,12 @@ export class Quotas {
     if (!this.#memoryQuota.hasHeadroom(this.memory.bytes, tombstoneUsage.memoryBytes)) return false;
     if (!this.#storeQuota.hasHeadroom(this.store.bytes, tombstoneUsage.diskBytes)) return false;
     return this.#diskQuota?.hasHeadroom() ?? true;
+  }
+
+  /** Returns whether a further tombstone stays within the allowance by which tombstones may exceed the quotas. */
+  hasRoomForTombstone(): boolean {
+    return [this.memory, this.store].every(
+      ({ bytes, maxBytes }) => bytes < maxBytes * (1 + TOMBSTONE_ALLOWANCE),
+    );
   }
 }

@@ -8,6 +8,9 @@
  *   removed from the replicated state, but this node keeps it until it is old enough to be forgotten
  *   (collected-tombstones.ts).
  *
+ * After a tombstone has been forgotten, this node still knows that it once had the deleted value. It then signs a new
+ * tombstone for whoever offers that value (see `drainUnprovenValues`).
+ *
  * A record is identified by its dot (its author and sequence number). This file uses these terms:
  *
  * - A record *claims to replace* the dots that are listed in its context.
@@ -18,15 +21,25 @@
 import type { RecordId } from '../ids.ts';
 import { MAX_TOMBSTONE_CONTEXT_RANGES } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
-import { hidesValue, isCovered, claimsToReplace } from './merge.ts';
+import { compareRecords, hidesValue, isCovered, claimsToReplace } from './merge.ts';
 import type { SignedRecord } from './record.ts';
+import { isReserved } from './reserved.ts';
 import type { VersionVector } from './version-vector.ts';
+
+/** What a replica knows about the deletes whose tombstones it has forgotten. */
+export interface ReplicaHistory {
+  /** The dots of all records that the replica has merged. A signed record has replaced each one that is not live. */
+  readonly vector: VersionVector;
+  /** The timestamp of the newest forgotten tombstone, in ms since the epoch. It is 0 if none was forgotten. */
+  readonly newestForgottenWallMs: number;
+}
 
 /** Checks whether records were replaced, and makes collected tombstones live again when a member needs them. */
 export class ReplacementChecker {
   readonly #live: LiveRecords;
   readonly #seenDots: Pick<VersionVector, 'add' | 'has'>;
   readonly #revivedTombstones: SignedRecord[] = [];
+  readonly #unprovenValues = new Map<RecordId, SignedRecord>();
 
   /** @param seenDots The dots of all records that this node has ever merged. */
   constructor(live: LiveRecords, seenDots: Pick<VersionVector, 'add' | 'has'>) {
@@ -59,7 +72,12 @@ export class ReplacementChecker {
     if (tombstone === undefined) {
       // There is no proof now, but this node may have forgotten the tombstone that was the proof. A record that was
       // seen before and is old enough therefore counts as replaced, unless it is a tombstone that hides a live value.
-      return wasSeenBefore && this.#predatesForgottenTombstone(record) && !this.#hidesLiveValue(record);
+      const wasReplaced =
+        wasSeenBefore && this.#predatesForgottenTombstone(record) && !this.#hidesLiveValue(record);
+      // Only its owner could sign a tombstone for a reserved key.
+      const isClientValue = record.value !== null && !isReserved(record.key);
+      if (wasReplaced && isClientValue) this.#unprovenValues.set(record.id, record);
+      return wasReplaced;
     }
 
     const isTombstoneItself = tombstone.id === record.id;
@@ -99,6 +117,25 @@ export class ReplacementChecker {
   }
 
   /**
+   * Makes a collected tombstone live again if it wins against all live records of its key. Call this after a merge.
+   * A value that was written concurrently with a delete then loses, however late it arrives.
+   *
+   * @param isTooFarAhead Recognises a tombstone from a clock that was wrong, which must not hide later writes.
+   */
+  reviveWinningTombstone(key: string, isTooFarAhead: (tombstone: SignedRecord) => boolean): void {
+    const [tombstone] = this.#live.collectedTombstones.getByKey(key);
+    if (tombstone === undefined || isTooFarAhead(tombstone)) return;
+
+    const winsAgainstAll = this.#live.records
+      .getLiveRecordsOrStubs(key)
+      .every((record) => compareRecords(tombstone, record) > 0 && !claimsToReplace(record, tombstone));
+    if (!winsAgainstAll || !this.#hidesLiveValue(tombstone)) return;
+
+    this.#restoreTombstone(tombstone);
+    this.#revivedTombstones.push(tombstone);
+  }
+
+  /**
    * Handles a received record that does not become live because it is already covered. Always returns `covered`, which
    * the caller passes on as the outcome of the merge.
    *
@@ -112,11 +149,21 @@ export class ReplacementChecker {
     return 'covered';
   }
 
-  /** Returns the tombstones that `checkIfReplaced` has made live again since the last call. */
+  /** Returns the tombstones that merges have made live again since the last call. */
   drainRevived(): readonly SignedRecord[] {
     // Returning the empty list itself avoids an allocation in the usual case.
     if (this.#revivedTombstones.length === 0) return this.#revivedTombstones;
     return this.#revivedTombstones.splice(0);
+  }
+
+  /**
+   * Returns the values that `checkIfReplaced` has refused since the last call although their tombstones are forgotten.
+   * Their sender keeps them until it receives a signed record that replaces them.
+   */
+  drainUnprovenValues(): readonly SignedRecord[] {
+    const values = [...this.#unprovenValues.values()];
+    this.#unprovenValues.clear();
+    return values;
   }
 
   /**

@@ -44,7 +44,7 @@ import { computeExpiryTimestamp, isExpiryTombstone } from './expiry.ts';
 import type { RecordForm } from './former-record.ts';
 import { forgetDeadRanges } from './dead-ranges.ts';
 import { IncidentCollector, findSurplusRecords, type Incident } from './incidents.ts';
-import { ReplacementChecker } from './replacement-checker.ts';
+import { ReplacementChecker, type ReplicaHistory } from './replacement-checker.ts';
 import { ConflictSummarizer, hasValue, computeKeyVersion, toKeyView, type KeyView } from './key-view.ts';
 import {
   ALL_KEYS,
@@ -239,7 +239,7 @@ export class Replica {
     }
     // The stored vector is added before the records' dots, because the authors that were added first have priority when
     // the vector is too large to encode (see `VersionVector.write`).
-    if (metadata !== null) this.#vector.join(metadata.vector);
+    if (metadata !== null) this.addHistory(metadata);
 
     const onRecordLoaded = (record: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
       this.#clock = advanceClock(this.#clock, record.stamp, IGNORE_WALL_CLOCK);
@@ -255,9 +255,20 @@ export class Replica {
     yield* this.#live.load(records, onRecordLoaded, mergeSibling);
 
     if (metadata !== null) this.#log.load(metadata.lastCommitHash);
-    this.#live.collectedTombstones.newestForgottenWallMs = metadata?.newestForgottenWallMs ?? 0;
     this.#sequence.start(wallMs);
     this.#lastDrainedSequence = this.#sequence.last;
+  }
+
+  /** Adds what a store or a backup knew about old deletes. The replica must get all records of that source too. */
+  addHistory({ vector, newestForgottenWallMs }: ReplicaHistory): void {
+    const { collectedTombstones } = this.#live;
+    collectedTombstones.newestForgottenWallMs = Math.max(
+      collectedTombstones.newestForgottenWallMs,
+      newestForgottenWallMs,
+    );
+    this.#vector.join(vector);
+    // A backup does not state the sequence number, but may have seen writes of this node that are replaced by now.
+    this.#sequence.observeDot({ author: this.#self, sequence: vector.getLastSequence(this.#self) });
   }
 
   /**
@@ -353,8 +364,14 @@ export class Replica {
     if (this.#isTooFarAhead(record.stamp, wallMs)) return 'ahead';
     if (!this.quotas.tryAdmitRecord(record, this.#getLiveStubs)) return 'full';
 
-    if (isFirstOfKey) return this.#addFirstOfKey(record, wallMs);
-    return this.#mergeWithLiveRecords(record, recordsWithSameDot, wallMs);
+    const outcome = isFirstOfKey
+      ? this.#addFirstOfKey(record, wallMs)
+      : this.#mergeWithLiveRecords(record, recordsWithSameDot, wallMs);
+    if (outcome === 'fresh')
+      this.replacementChecker.reviveWinningTombstone(record.key, ({ stamp }) =>
+        this.#isTooFarAhead(stamp, wallMs),
+      );
+    return outcome;
   }
 
   /** Finishes the merge of a received record whose key may already have live records. */
@@ -435,8 +452,11 @@ export class Replica {
    */
   expire({ id }: Deadline, wallMs: number): SignedRecord | null {
     const record = this.#live.records.findRecordOrStub(id, 'stub');
-    if (record === null) return null;
+    return record === null ? null : this.deleteRecord(record, wallMs);
+  }
 
+  /** Writes a tombstone that replaces only this record, and that loses against every other write of the key. */
+  deleteRecord(record: SignedRecord, wallMs: number): SignedRecord {
     const context = computeContext([record]);
     const content = { key: record.key, value: null, stamp: computeExpiryTimestamp(record.stamp) };
     return this.#writeMaintenanceRecord(context, content, wallMs);
@@ -544,6 +564,12 @@ export class Replica {
 
   get tombstoneCount(): number {
     return this.#live.tombstoneCount;
+  }
+
+  get collectedTombstones(): Readonly<
+    Pick<LiveRecords['collectedTombstones'], 'getByKey' | 'listAfter' | 'newestForgottenWallMs'>
+  > {
+    return this.#live.collectedTombstones;
   }
 
   get trie(): TrieView {

@@ -35,6 +35,8 @@ export interface RecordFilterDependencies {
    * record of the delete). The peer still needs that tombstone.
    */
   readonly onPeerLacksTombstone: (id: NodeId) => void;
+  /** Whether this node may write, and the other members accept its records. */
+  readonly canWrite: () => boolean;
 }
 
 /**
@@ -42,6 +44,8 @@ export interface RecordFilterDependencies {
  * its size is a power of two.
  */
 const MAX_ALWAYS_REPORTED_CONFLICT_SIZE = 4;
+/** An event about values that were deleted again names at most this many keys. */
+const MAX_REPORTED_KEYS = 10;
 
 /** Merges the records that peers send, and remembers the records that it refuses. */
 export class RecordFilter {
@@ -128,9 +132,34 @@ export class RecordFilter {
     // (revives) such a tombstone if it was already garbage-collected.
     const revivedTombstones = this.#replica.replacementChecker.drainRevived();
     if (revivedTombstones.length > 0) this.#dependencies.onPeerLacksTombstone(sender);
-    newRecords.push(...revivedTombstones);
+    newRecords.push(...revivedTombstones, ...this.#deleteUnprovenValues(sender));
 
     return { newRecords, refused: refusedCount, covered: replacedPositions };
+  }
+
+  /**
+   * Writes new tombstones for the values that the sender has offered although they were deleted so long ago that their
+   * tombstones are forgotten. The sender then has signed proof, and drops the values.
+   *
+   * A node that cannot write now skips the values. The next comparison with the sender brings them up again.
+   */
+  #deleteUnprovenValues(sender: NodeId): readonly SignedRecord[] {
+    const replica = this.#replica;
+    const values = replica.replacementChecker.drainUnprovenValues();
+    if (values.length === 0 || !this.#dependencies.canWrite()) return [];
+
+    const tombstones: SignedRecord[] = [];
+    for (const value of values) {
+      if (replica.quotas.hasRoomForTombstone())
+        tombstones.push(replica.deleteRecord(value, this.#step.wallMs));
+    }
+    if (tombstones.length === 0) return [];
+    replica.seal();
+
+    sometimes(true, 'a value whose tombstone is forgotten is deleted again');
+    const keys = tombstones.slice(0, MAX_REPORTED_KEYS).map(({ key }) => key);
+    this.#step.emit({ type: 'deleted_again', peer: sender, records: tombstones.length, keys });
+    return tombstones;
   }
 
   /**

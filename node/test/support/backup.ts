@@ -5,6 +5,7 @@ import { MerkleTrie } from '../../protocol/state/memory/merkle-trie.ts';
 import { computeKeyPath } from '../../protocol/state/merkle.ts';
 import type { SignedRecord } from '../../protocol/state/record.ts';
 import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
+import { VersionVector } from '../../protocol/state/version-vector.ts';
 import { testCommits, testIdentity, testRecord } from '../../../test/support/records.ts';
 
 export const SIGNER = testIdentity(1);
@@ -25,6 +26,7 @@ export function testBackup(signed: readonly SignedRecord[] = BACKED_UP.slice(1))
     writer.encodeRecords(told.slice(3)),
     writer.encodeSupersededKeys([computeKeyPath(newer.key)]),
     writer.encodeRecords([newer]),
+    writer.encodeHistory({ vector: new VersionVector(), newestForgottenWallMs: 0 }, facts.root, SIGNER),
     writer.end(writeStateNote(facts, SIGNER)),
   ]);
 }
