@@ -24,6 +24,7 @@ import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { DiskReserve } from '../runtime/disk-reserve.ts';
 import { findReplicaNumber } from '../runtime/replica-number.ts';
 import { toFaultLogFields, describeLoss, loadCore } from '../runtime/core-loader.ts';
+import { measureClockJump, readCurrentBoot } from '../storage/clock-file.ts';
 import { IDENTITY_FILE, loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { readSavedMembers, type SavedMembers } from '../storage/member-file.ts';
@@ -400,6 +401,7 @@ function createEmptyCore(
       // The core reads the bodies (the content) of large records from the store on demand.
       bodies: storage,
       disk: diskReserve,
+      clockJumpMs: measureClockJump(config.stateDir, readCurrentBoot()),
     },
     createCoreOptions(config),
   );

@@ -279,6 +279,7 @@ export class Core implements ReadView {
     this.#recovery.checkForNewcomer(isJoining ?? false);
     this.#initialSync.start(loss, isJoining);
     this.#unconfirmedWrites.start(confirmedSequence);
+    this.#expiries.start();
     this.#mode.start();
     this.#lastReportedRoot = this.#replica.getRoot();
     this.#contact.timerScheduler.start();
@@ -361,12 +362,14 @@ export class Core implements ReadView {
     const membershipRecords = this.#roster.onTick();
     const recordsWithCorrectedTimestamps = this.#clock.evaluate();
     const conflictResolutions = this.#recordFilter.siblingLimiter.resolveDueConflicts();
+    const valuesWithCorrectedExpiry = this.#expiries.correctProvisionalExpiries();
     const expiryTombstones = this.#expiries.expireDueValues();
 
     this.#spreadAsLocalWrite([
       ...membershipRecords,
       ...recordsWithCorrectedTimestamps,
       ...conflictResolutions,
+      ...valuesWithCorrectedExpiry,
       ...expiryTombstones,
     ]);
   }
@@ -488,6 +491,7 @@ export class Core implements ReadView {
     const shortfall = this.#findShortfall(acks, requiredAcks);
     const isOnMajority = this.#roster.count === 1 && this.#isMemberCountKnown() && shortfall === null;
     if (!isOnMajority) this.#unconfirmedWrites.add(result.records);
+    this.#expiries.onWritten(write.entries, result.records);
 
     // If nothing was written, other members have nothing to acknowledge.
     const hasWrittenRecords = result.written.length > 0;

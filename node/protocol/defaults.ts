@@ -66,6 +66,8 @@ export interface CoreDependencies {
   readonly bodies?: BodyReader;
   /** Decides whether the records of other members fit on the disk. By default, all records fit. */
   readonly disk?: DiskQuota;
+  /** How far the wall clock is known to have jumped ahead since an earlier start of this node. The default is 0. */
+  readonly clockJumpMs?: number;
 }
 
 /** The timeouts and limits of the core. app/core-options.ts derives them from the node's settings. */

@@ -114,7 +114,13 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
   const hasSyncedWithAllMembers = (): boolean =>
     members.size > 0 && members.every((id) => reconciler.getStableSerial(id) > 0);
   const replica: Replica = new Replica(
-    { ...dependencies, bodies, hasAllOwnWrites: hasSyncedWithAllMembers, maxCollectedTombstones },
+    {
+      ...dependencies,
+      bodies,
+      hasAllOwnWrites: hasSyncedWithAllMembers,
+      readClocks: () => expiries.readClocks(),
+      maxCollectedTombstones,
+    },
     {
       maxTimestampLeadMs,
       maxMemoryBytes: options.maxStateBytes ?? Infinity,
@@ -376,13 +382,16 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     const uniqueIds = new Set([...recentlySeenPeers, ...listMembersPresumedUp()]);
     return [...uniqueIds];
   };
-  const expiries = new Expiries({
+  const expiries: Expiries = new Expiries({
     step,
     rng,
     self,
     replica,
     getClusterTimeMs: getAgreedWallMs,
+    clockJumpMs: dependencies.clockJumpMs ?? 0,
+    hasComparedClocks: () => clock.hasBeenCompared,
     listOnlineMembers: listLiveMembers,
+    canSign: () => duplicateIdGuard.writeStopReason === null && !initialSync.isHealing && roster.isMember,
     canWrite: () => canWrite() && roster.isMember,
   });
 

@@ -14,14 +14,23 @@ export interface Deadline {
   readonly id: RecordId;
   /** The expiry time in ms since the epoch. */
   readonly expiresAtMs: number;
+  /** The time at which the record became live on this node. It is absent for the records loaded at the start. */
+  readonly arrival?: ClockReading | undefined;
+}
+
+/** One moment on two clocks. Many deadlines share one reading. */
+export interface ClockReading {
+  /** The time in ms since the epoch. */
+  readonly wallMs: number;
+  readonly monotonicMs: number;
 }
 
 /**
  * A binary min-heap of expiry times that supports removal by record id. The earliest deadline is at index 0, and the
  * children of index i are at 2i + 1 and 2i + 2.
  */
-export class DeadlineHeap {
-  readonly #heap: Deadline[] = [];
+export class DeadlineHeap<T extends Deadline = Deadline> {
+  readonly #heap: T[] = [];
   readonly #indexById = new Map<RecordId, number>();
 
   get count(): number {
@@ -32,8 +41,17 @@ export class DeadlineHeap {
     return this.#indexById.has(id);
   }
 
+  find(id: RecordId): T | undefined {
+    return this.#heap[this.#indexById.get(id) ?? -1];
+  }
+
+  /** Yields the deadlines in no particular order. The iteration must not be continued after the heap has changed. */
+  [Symbol.iterator](): IterableIterator<T> {
+    return this.#heap.values();
+  }
+
   /** Adds a deadline, unless the heap already has one for that record. */
-  add(deadline: Deadline): void {
+  add(deadline: T): void {
     if (!this.#indexById.has(deadline.id)) this.#sift(deadline, this.#heap.length);
   }
 
@@ -49,7 +67,7 @@ export class DeadlineHeap {
   }
 
   /** Removes and returns the earliest deadline. Returns null if there is no deadline at or before `untilMs`. */
-  popEarliestDue(untilMs: number): Deadline | null {
+  popEarliestDue(untilMs: number): T | null {
     if (this.#getExpiryMs(0) > untilMs) return null;
     return this.#removeAt(0);
   }
@@ -59,7 +77,7 @@ export class DeadlineHeap {
    *
    * @param random Returns a number that is at least 0 and less than 1. It is called O(log n) times on average.
    */
-  popRandomDue(untilMs: number, random: () => number): Deadline | null {
+  popRandomDue(untilMs: number, random: () => number): T | null {
     if (this.#getExpiryMs(0) > untilMs) return null;
 
     // Each attempt picks an index below the previous one. The loop ends at the latest at index 0, which is due.
@@ -70,7 +88,7 @@ export class DeadlineHeap {
     return this.#removeAt(index);
   }
 
-  #removeAt(index: number): Deadline | null {
+  #removeAt(index: number): T | null {
     const deadline = this.#heap[index] ?? null;
     if (deadline !== null) this.remove(deadline.id);
     // `always` asserts an invariant, and throws if it is violated.
@@ -82,7 +100,7 @@ export class DeadlineHeap {
    * Puts the deadline into the heap. The free place at `freeIndex` moves up or down until the deadline fits there. Each
    * entry that it passes moves into the previous free place.
    */
-  #sift(deadline: Deadline, freeIndex: number): void {
+  #sift(deadline: T, freeIndex: number): void {
     let index = freeIndex;
     for (;;) {
       const parentIndex = (index - 1) >> 1;
@@ -111,7 +129,7 @@ export class DeadlineHeap {
     return this.#heap[index]?.expiresAtMs ?? Infinity;
   }
 
-  #setAt(index: number, deadline: Deadline): void {
+  #setAt(index: number, deadline: T): void {
     this.#heap[index] = deadline;
     this.#indexById.set(deadline.id, index);
   }

@@ -16,7 +16,7 @@
 import { always, sometimes } from '../assertions.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
-import { DeadlineHeap } from './deadline-heap.ts';
+import { DeadlineHeap, type ClockReading } from './deadline-heap.ts';
 import { isExpiryTombstone } from './expiry.ts';
 import { createRecordStub } from './former-record.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
@@ -55,6 +55,8 @@ export interface LiveRecordsDependencies {
   readonly bodies: RecordBodies;
   /** The maximum number of collected tombstones to keep. The default is `MAX_COLLECTED_TOMBSTONES`. */
   readonly maxCollectedTombstones?: number;
+  /** Returns the current time for the deadline of a new record, or undefined while the store is being loaded. */
+  readonly readClocks?: (() => ClockReading | undefined) | undefined;
 }
 
 const NO_RECORDS: readonly SignedRecord[] = [];
@@ -88,6 +90,7 @@ type RecordStoreView = Pick<
 export class LiveRecords {
   readonly #self: NodeId;
   readonly #bodies: RecordBodies;
+  readonly #readClocks: LiveRecordsDependencies['readClocks'];
   /** The live records in memory. */
   readonly #store: RecordStore;
   readonly #trie = new MerkleTrie();
@@ -106,6 +109,7 @@ export class LiveRecords {
     const { self, hashSecret, findSharedRecord, bodies, maxCollectedTombstones } = dependencies;
     this.#self = self;
     this.#bodies = bodies;
+    this.#readClocks = dependencies.readClocks;
     this.#store = new RecordStore(hashSecret, findSharedRecord, bodies);
     this.collectedTombstones = new CollectedTombstones(hashSecret, maxCollectedTombstones);
   }
@@ -546,7 +550,7 @@ export class LiveRecords {
     // record's timestamp has passed.
     const dueAtMs = Math.max(expiresAt, record.stamp.wallMs + 1);
     const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;
-    deadlines.add({ id, expiresAtMs: dueAtMs });
+    deadlines.add({ id, expiresAtMs: dueAtMs, arrival: this.#readClocks?.() });
   }
 
   #dropDeadline(id: RecordId): void {

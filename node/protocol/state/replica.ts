@@ -35,11 +35,12 @@ import {
   isTooFarAhead,
   advanceClock,
   ZERO_TIMESTAMP,
+  computeNextTimestamp,
   computeTimestampAfter,
   type Timestamp,
 } from './clock.ts';
 import { computeContext } from './context.ts';
-import type { Deadline } from './deadline-heap.ts';
+import type { ClockReading, Deadline } from './deadline-heap.ts';
 import { computeExpiryTimestamp, isExpiryTombstone } from './expiry.ts';
 import type { RecordForm } from './former-record.ts';
 import { forgetDeadRanges } from './dead-ranges.ts';
@@ -126,6 +127,8 @@ export interface ReplicaDependencies {
   readonly bodies?: RecordBodies;
   /** The maximum number of collected tombstones to keep. The default is `MAX_COLLECTED_TOMBSTONES`. */
   readonly maxCollectedTombstones?: number;
+  /** Supplies `Deadline.arrival`. By default, deadlines have none. */
+  readonly readClocks?: () => ClockReading | undefined;
 }
 
 export interface ReplicaOptions extends QuotaOptions {
@@ -161,6 +164,8 @@ const HASH_SECRET_INPUT = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
 
 /** Passed to `advanceClock` in place of the wall clock, so that only the given timestamp can advance the clock. */
 const IGNORE_WALL_CLOCK = 0;
+/** A record stores its expiry time in 48 bits. */
+const MAX_EXPIRES_AT_MS = 2 ** 48 - 1;
 
 export class Replica {
   readonly #self: NodeId;
@@ -197,6 +202,7 @@ export class Replica {
       findSharedRecord = null,
       bodies = new RecordBodies(null),
       maxCollectedTombstones,
+      readClocks,
     } = dependencies;
     this.#self = self;
     this.#options = options;
@@ -207,7 +213,14 @@ export class Replica {
     // Only this node can compute this signature, and it never leaves the process, so it can serve as a secret.
     const hashSecret = dependencies.sign(HASH_SECRET_INPUT);
     const tombstoneLimit = maxCollectedTombstones === undefined ? {} : { maxCollectedTombstones };
-    this.#live = new LiveRecords({ self, hashSecret, findSharedRecord, bodies, ...tombstoneLimit });
+    this.#live = new LiveRecords({
+      self,
+      hashSecret,
+      findSharedRecord,
+      bodies,
+      readClocks,
+      ...tombstoneLimit,
+    });
     this.replacementChecker = new ReplacementChecker(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }
@@ -460,6 +473,22 @@ export class Replica {
     const context = computeContext([record]);
     const content = { key: record.key, value: null, stamp: computeExpiryTimestamp(record.stamp) };
     return this.#writeMaintenanceRecord(context, content, wallMs);
+  }
+
+  /**
+   * Writes a live value again with a later expiry time. The new record replaces only the old one, and its timestamp is
+   * just after the old one's, so that later writes of the key still win.
+   *
+   * @returns The new record, or null if the old record is no longer live or cannot be read.
+   */
+  postponeExpiry(id: RecordId, delayMs: number, wallMs: number): SignedRecord | null {
+    const record = this.findRecord(id);
+    if (record?.expiresAt === undefined) return null;
+
+    const { key, value } = record;
+    const stamp = computeNextTimestamp(record.stamp, IGNORE_WALL_CLOCK);
+    const expiresAt = Math.min(record.expiresAt + delayMs, MAX_EXPIRES_AT_MS);
+    return this.#writeMaintenanceRecord(computeContext([record]), { key, value, expiresAt, stamp }, wallMs);
   }
 
   /** Gives access to the large records, whose bodies are on disk, so that they can be checked for damage. */

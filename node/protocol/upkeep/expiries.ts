@@ -6,16 +6,26 @@
  * Normally the author of a value expires it. In case the author fails to do so, the other members step in one after
  * another, in the order of their ids. They pick overdue values at random, so that they share a backlog instead of all
  * expiring the same values.
+ *
+ * Three clocks must agree that a value's time is over: the local wall clock, the median of the members' clocks, and
+ * the monotonic clock, which measures how long the value has been on this node. The monotonic clock protects a sole
+ * member, and a cluster whose clocks all jump together.
+ *
+ * A node that has not yet compared its clock with a peer's accepts a TTL, but the expiry time is provisional. If the
+ * first comparison shows that the clock was behind, the node writes the value again with a later expiry time.
  */
 import { always, sometimes } from '../assertions.ts';
-import type { NodeId } from '../ids.ts';
+import type { NodeId, RecordId } from '../ids.ts';
+import { DeadlineHeap, type ClockReading, type Deadline } from '../state/deadline-heap.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
 import {
   CLOCK_JUMP_THRESHOLD_MS,
+  EXPIRY_CORRECTION_WAIT_MS,
   MAX_EXPIRIES_PER_TICK,
+  MAX_UNCORRECTED_LAG_MS,
   EXPIRY_TURN_MS,
   MAX_EXPIRY_TURNS,
 } from './options.ts';
@@ -25,16 +35,28 @@ export interface ExpiriesDependencies {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
-  readonly replica: Pick<Replica, 'deadlines' | 'expire'>;
+  /** How far the wall clock is known to have jumped ahead before this node's start. */
+  readonly clockJumpMs: number;
+  readonly replica: Pick<Replica, 'deadlines' | 'expire' | 'findRecord' | 'postponeExpiry'>;
   /**
    * Returns the median of the members' clocks in milliseconds since the epoch. Returns null if there are other members,
    * but none of them has reported its clock yet.
    */
   readonly getClusterTimeMs: () => number | null;
+  /** Whether `getClusterTimeMs` has included the clock of another node since this node's start. */
+  readonly hasComparedClocks: () => boolean;
   /** Returns the other members that are online. */
   readonly listOnlineMembers: () => readonly NodeId[];
   /** Whether this node accepts writes, and the other members accept its records. */
   readonly canWrite: () => boolean;
+  /** Like `canWrite`, but also true while this node's clock is wrong. */
+  readonly canSign: () => boolean;
+}
+
+/** A deadline that the wall clocks have passed too early. Its own `expiresAtMs` is a time on the monotonic clock. */
+interface DeferredDeadline extends Deadline {
+  readonly original: Deadline;
+  readonly heap: DeadlineHeap;
 }
 
 /** Converts TTLs to expiry times, and writes the tombstones when those times have passed. */
@@ -45,23 +67,71 @@ export class Expiries {
    * them. Null while it is not active.
    */
   #activeSince: number | null = null;
+  /** The time that had certainly come at this node's start. Null before the start. */
+  #startReading: ClockReading | null = null;
+  #lastReading: ClockReading | null = null;
+  readonly #deferredDeadlines = new DeadlineHeap<DeferredDeadline>();
+  /** The deadlines that come from a TTL and a clock that was not yet compared. They vanish with their records. */
+  readonly #provisionalDeadlines = new WeakSet<Deadline>();
+  /** The provisional deadlines that remain to be corrected, or null before the first comparison of clocks. */
+  #pendingCorrections: { readonly id: RecordId; readonly delayMs: number }[] | null = null;
 
   constructor(dependencies: ExpiriesDependencies) {
     this.#dependencies = dependencies;
+  }
+
+  /** Call this once, after the store has been loaded. */
+  start(): void {
+    const { step, clockJumpMs } = this.#dependencies;
+    this.#startReading = { wallMs: step.wallMs - clockJumpMs, monotonicMs: step.now };
+  }
+
+  /** Returns the time of the current step, or undefined before the start. */
+  readClocks(): ClockReading | undefined {
+    if (this.#startReading === null) return undefined;
+
+    const wallMs = this.#getLatestTimeMs();
+    const monotonicMs = this.#dependencies.step.now;
+    if (this.#lastReading?.monotonicMs !== monotonicMs || this.#lastReading.wallMs !== wallMs)
+      this.#lastReading = { wallMs, monotonicMs };
+    return this.#lastReading;
   }
 
   /** Returns the entries of a write with each TTL replaced by an expiry time. */
   applyTtls(entries: readonly WriteEntry[]): readonly WriteEntry[] {
     if (entries.every(({ ttlMs }) => ttlMs === undefined)) return entries;
 
-    // The later of the two times is used, so that a local clock that is behind does not shorten the TTL.
-    const { step, getClusterTimeMs } = this.#dependencies;
-    const nowMs = Math.ceil(Math.max(step.wallMs, getClusterTimeMs() ?? 0));
-
+    const nowMs = this.#getLatestTimeMs();
     return entries.map(({ ttlMs, ...entry }) => {
       if (entry.value === null || ttlMs === undefined) return entry;
       return { ...entry, expiresAt: nowMs + ttlMs };
     });
+  }
+
+  /** Call this after a client's write, with its original entries and its new records. */
+  onWritten(entries: readonly WriteEntry[], records: readonly SignedRecord[]): void {
+    if (this.#pendingCorrections !== null) return;
+
+    const ttlByKey = new Map(entries.map(({ key, ttlMs }) => [key, ttlMs]));
+    for (const { id, key } of records) {
+      const deadline = this.#dependencies.replica.deadlines.own.find(id);
+      if (deadline !== undefined && ttlByKey.get(key) !== undefined) this.#provisionalDeadlines.add(deadline);
+    }
+  }
+
+  /**
+   * Corrects a limited number of provisional expiry times. Call this in every tick, before `expireDueValues`.
+   *
+   * @returns The rewritten values, which the caller must replicate like other writes.
+   */
+  correctProvisionalExpiries(): readonly SignedRecord[] {
+    const { step, replica, hasComparedClocks, canSign } = this.#dependencies;
+    if (!hasComparedClocks() || !canSign()) return [];
+
+    this.#pendingCorrections ??= this.#planCorrections();
+    return this.#pendingCorrections
+      .splice(-MAX_EXPIRIES_PER_TICK)
+      .flatMap(({ id, delayMs }) => replica.postponeExpiry(id, delayMs, step.wallMs) ?? []);
   }
 
   /** Why this node currently does not expire values. Null if it does, or if no value has a TTL. */
@@ -108,11 +178,21 @@ export class Expiries {
 
     // `deadlines` holds the expiry times, separately for this node's own values and for those of other authors.
     const { deadlines } = replica;
+    this.#releaseDeferredDeadlines();
     const tombstones: SignedRecord[] = [];
     for (let attempt = 0; attempt < MAX_EXPIRIES_PER_TICK; attempt++) {
-      const deadline =
-        deadlines.own.popEarliestDue(nowMs) ?? deadlines.others.popRandomDue(cutoffForOtherAuthorsMs, rng);
+      const ownDeadline = deadlines.own.popEarliestDue(nowMs);
+      const deadline = ownDeadline ?? deadlines.others.popRandomDue(cutoffForOtherAuthorsMs, rng);
       if (deadline === null) break;
+
+      const heap = ownDeadline === null ? deadlines.others : deadlines.own;
+      const dueAt = this.#computeMonotonicDueTime(deadline, ownDeadline === null ? turnDelayMs : null);
+      sometimes(dueAt > step.now, 'the monotonic clock defers an expiry');
+      if (dueAt > step.now) {
+        this.#deferredDeadlines.add({ id: deadline.id, expiresAtMs: dueAt, original: deadline, heap });
+        continue;
+      }
+
       // `always` asserts an invariant. `sometimes` marks a rare case for the coverage report, and has no other effect.
       always(
         deadline.expiresAtMs <= step.wallMs && deadline.expiresAtMs <= clusterTimeMs,
@@ -130,9 +210,65 @@ export class Expiries {
     return tombstones;
   }
 
+  /** Returns the later of the local time and the cluster's, so that a clock that is behind does not shorten a TTL. */
+  #getLatestTimeMs(): number {
+    const { step, getClusterTimeMs } = this.#dependencies;
+    return Math.ceil(Math.max(step.wallMs, getClusterTimeMs() ?? 0));
+  }
+
+  /**
+   * Returns when the value may expire according to the monotonic clock.
+   *
+   * @param turnDelayMs How long this node waits for the value's author, or null if this node is the author.
+   */
+  #computeMonotonicDueTime({ id, expiresAtMs, arrival }: Deadline, turnDelayMs: number | null): number {
+    const isOwnValue = turnDelayMs === null;
+    if (isOwnValue && arrival !== undefined) return arrival.monotonicMs + expiresAtMs - arrival.wallMs;
+
+    // Any other value may be older than a jump of the clocks. Its arrival is therefore dated by the time of this node's
+    // start, which follows no jump. That time may be far behind, but no value arrives before it was written.
+    const start = this.#startReading ?? { wallMs: Infinity, monotonicMs: 0 };
+    const { wallMs, monotonicMs } = arrival ?? start;
+    const earliestArrivalMs = Math.min(wallMs, start.wallMs + monotonicMs - start.monotonicMs);
+    const writtenAtMs = this.#dependencies.replica.findRecord(id, 'stub')?.stamp.wallMs ?? 0;
+    const remainingMs = expiresAtMs - Math.max(earliestArrivalMs, writtenAtMs);
+
+    if (isOwnValue) return monotonicMs + remainingMs;
+    return monotonicMs + Math.max(remainingMs + turnDelayMs, EXPIRY_CORRECTION_WAIT_MS);
+  }
+
+  /** Returns the deferred deadlines whose time has come to their heaps. */
+  #releaseDeferredDeadlines(): void {
+    const { step, replica } = this.#dependencies;
+    for (let count = 0; count < MAX_EXPIRIES_PER_TICK; count++) {
+      const deferred = this.#deferredDeadlines.popEarliestDue(step.now);
+      if (deferred === null) return;
+      if (replica.findRecord(deferred.id, 'stub') !== null) deferred.heap.add(deferred.original);
+    }
+  }
+
+  /** Lists the provisional deadlines that come from a clock that was behind, with the earliest deadline last. */
+  #planCorrections(): { readonly id: RecordId; readonly delayMs: number }[] {
+    const { step, replica, getClusterTimeMs } = this.#dependencies;
+    const clusterTimeMs = getClusterTimeMs() ?? 0;
+
+    const deferredDeadlines = Array.from(this.#deferredDeadlines, ({ original }) => original);
+    const deadlines = [...replica.deadlines.own, ...deferredDeadlines]
+      .filter((deadline) => this.#provisionalDeadlines.has(deadline))
+      .toSorted((a, b) => b.expiresAtMs - a.expiresAtMs);
+
+    return deadlines.flatMap(({ id, arrival }) => {
+      if (arrival === undefined) return [];
+
+      const trueWriteTimeMs = clusterTimeMs - (step.now - arrival.monotonicMs);
+      const lagMs = Math.ceil(trueWriteTimeMs - arrival.wallMs);
+      return lagMs > MAX_UNCORRECTED_LAG_MS ? [{ id, delayMs: lagMs }] : [];
+    });
+  }
+
   #hasValuesWithTtl(): boolean {
     const { deadlines } = this.#dependencies.replica;
-    return deadlines.own.count + deadlines.others.count > 0;
+    return deadlines.own.count + deadlines.others.count + this.#deferredDeadlines.count > 0;
   }
 
   /** Returns this node's position, counted from 1, among the online members sorted by id. */

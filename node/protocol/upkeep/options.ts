@@ -175,6 +175,16 @@ export const SCRUB_KEY_COST_BYTES = 128;
  * turn, which is two ticks of an idle node. Raising it keeps the expired values of an offline author for longer.
  */
 export const EXPIRY_TURN_MS = 1_000;
+/**
+ * A node leaves another author's value alone for this long after the value has arrived, even if it is overdue. An
+ * author whose clock is behind has then compared clocks, and has corrected the expiry time. An estimate.
+ */
+export const EXPIRY_CORRECTION_WAIT_MS = 3_000;
+/**
+ * An expiry time is not corrected if the author's clock was at most this far behind, because a correction changes the
+ * value's version. No other member expires a value sooner than one turn after its time.
+ */
+export const MAX_UNCORRECTED_LAG_MS = EXPIRY_TURN_MS;
 /** The most turns that a node waits. The limit matters if a malicious member invents many members. An estimate. */
 export const MAX_EXPIRY_TURNS = 16;
 /** How many values are expired in one tick. This took 25 ms on a busy machine. Raising it delays heartbeats. */

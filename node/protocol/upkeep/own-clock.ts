@@ -68,6 +68,7 @@ export class OwnClock {
   /** When this node rewrites its own records that have future timestamps, or null if there are none. */
   #rewriteDueAt: number | null = null;
   #isTied = false;
+  #hasBeenCompared = false;
 
   /** @param maxSkewMs How far clocks may differ. A node refuses a timestamp that is further ahead of its clock. */
   constructor(dependencies: OwnClockDependencies, options: UpkeepOptions, maxSkewMs: number) {
@@ -137,12 +138,18 @@ export class OwnClock {
     this.#setVerdict(evaluateClock(peerOffsetsMs, this.#maxSkewMs));
     const medianWallMs = step.wallMs - this.#verdict.offsetMs;
     this.#clusterTimeOffsetMs = medianWallMs - step.now;
+    this.#hasBeenCompared ||= peerOffsetsMs.length > 0 && !this.#isTied;
     return this.#repairTimestamps(isConfirmed);
   }
 
   /** Whether exactly half of the known clocks, including the local clock, are far ahead of the local clock. */
   get isTied(): boolean {
     return this.#isTied;
+  }
+
+  /** Whether any evaluation since this node's start has included the clock of a peer, and has not ended in a tie. */
+  get hasBeenCompared(): boolean {
+    return this.#hasBeenCompared;
   }
 
   /**
