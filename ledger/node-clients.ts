@@ -31,8 +31,7 @@ export interface NodeIdentity {
 type ClockRange = Pick<ClockReport, 'earliestMs' | 'latestMs'>;
 
 interface IdentityResponse extends NodeIdentity {
-  /** This is null if the response included no time. */
-  readonly clock: ClockRange | null;
+  readonly clock: ClockRange;
 }
 
 interface TimedIdentity extends IdentityResponse {
@@ -45,6 +44,9 @@ interface NodeResponse<T> {
   readonly result: T;
   readonly durationMs: number;
 }
+
+const IdentityBody = z.object({ peer_id: z.string(), incarnation: z.string().optional(), time: z.number() });
+const ProblemBody = z.object({ detail: z.string() });
 
 /** The part of a node's status that shows which peers it reaches on each of its two transports. */
 const LinkStatus = z.object({ state: z.string() });
@@ -132,10 +134,10 @@ export class NodeClients {
     const url = this.#options.urls[this.clients.indexOf(client)] ?? '';
     const { peerId: responderId, clock, requestedAt } = await this.#requestIdentity(url);
 
-    const isOtherNode = responderId !== peerId;
-    if (isOtherNode) this.forgetUrl(peerId);
-    if (isOtherNode || clock === null)
+    if (responderId !== peerId) {
+      this.forgetUrl(peerId);
       throw new LatticeError(`The witness ${peerId} did not report its time.`, NO_HTTP_STATUS);
+    }
 
     return { ...clock, requestedAt };
   }
@@ -247,19 +249,17 @@ export async function fetchIdentity(
 ): Promise<IdentityResponse> {
   const response = await sendNodeRequest(url, '/api/lattice/p2p/identity', token, fetch);
 
-  // `Object` turns a missing body into an empty object.
-  const json: unknown = await response?.json().catch(() => null);
-  const body = Object(json) as Record<string, string | undefined>;
-  const {
-    peer_id: peerId,
-    incarnation,
-    time,
-    detail = 'No node responds. Check the URL, and that the node is running.',
-  } = body;
-  if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, NO_HTTP_STATUS);
+  const body: unknown = await response?.json().catch(() => null);
+  const identity = IdentityBody.safeParse(body).data;
+  if (identity === undefined) {
+    const detail =
+      ProblemBody.safeParse(body).data?.detail ?? 'No node responds. Check the URL, and that the node is running.';
+    throw new LatticeError(`${url}: ${detail}`, NO_HTTP_STATUS);
+  }
 
-  const dateHeader = response?.headers.get('Date') ?? '';
-  return { peerId, incarnation, clock: parseClock(time, dateHeader) };
+  // The node rounds its time down to whole milliseconds.
+  const { peer_id: peerId, incarnation, time } = identity;
+  return { peerId, incarnation, clock: { earliestMs: time, latestMs: time + 1 } };
 }
 
 /**
@@ -306,15 +306,4 @@ function sendNodeRequest(
     if (isProxyLoginError(error)) throw new LatticeError(`${url}: ${error.cause.message}`, NO_HTTP_STATUS);
     return null;
   });
-}
-
-/**
- * Returns the range of a node's clock from the field `time` of its response, which is in whole milliseconds. A node of
- * release 2.0 lacks that field, and reports its time only in the header `Date`, which is rounded down to whole seconds.
- */
-function parseClock(time: unknown, dateHeader: string): ClockRange | null {
-  if (typeof time === 'number') return { earliestMs: time, latestMs: time + 1 };
-
-  const earliestMs = Date.parse(dateHeader);
-  return Number.isNaN(earliestMs) ? null : { earliestMs, latestMs: earliestMs + 1_000 };
 }

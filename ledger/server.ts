@@ -344,14 +344,10 @@ function createTransferResult(service: Service, book: Book, requested: Transfer 
 
   const outcomeFields =
     outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const);
-  const acceptedAt = new Date(location.entry.time).toISOString();
   return {
     ...outcomeFields,
     ...transfer,
-    accepted_at: acceptedAt,
-    // This is a deprecated alias of `accepted_at`. Its name is misleading, because the entry may have become final much
-    // later.
-    final_at: acceptedAt,
+    accepted_at: new Date(location.entry.time).toISOString(),
     receipt: service.createReceipt(location, book.state),
   };
 }

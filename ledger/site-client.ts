@@ -13,12 +13,12 @@ const SiteDescription = z.object({
   hash: z.string(),
   /** The number of orders that the site has carried out. */
   orders: z.int(),
-  /** This number grows with each recovery of the site. Release 2.0 does not send it. */
-  epoch: z.int().default(0),
+  /** This number grows with each recovery of the site. */
+  epoch: z.int(),
   public_key: z.string(),
   witnesses: z.array(z.string()),
-  /** The other sites that the operator has declared lost. Release 2.0 does not send this field. */
-  fences: z.array(Fence).optional(),
+  /** The other sites that the operator has declared lost. */
+  fences: z.array(Fence),
 });
 
 const SitesResponse = z.object({

@@ -250,9 +250,7 @@ async function findOtherSites(
           'the lost site, so name a running process of each.',
       );
 
-    const { status, reason, fences } = otherSite.report;
-    if (fences === undefined)
-      throw new Error(`The site ${name} runs release 2.0. Upgrade its processes first.`);
+    const { status, reason } = otherSite.report;
     if (status !== 'serving')
       throw new Error(`The site ${name} must be serving, but it is ${status}. ${reason}`);
     return otherSite;

@@ -64,10 +64,8 @@ export type AccountsReport = z.infer<typeof AccountsResponse>;
 
 /** The fields that a transfer has in a response if the transfer was settled or rejected. */
 const DECISION_FIELDS = {
-  /** When the ledger accepted the transfer. Release 2.0 does not send this field. */
-  accepted_at: z.string().optional(),
-  /** The older name of `accepted_at`. */
-  final_at: z.string(),
+  /** When the ledger accepted the transfer. */
+  accepted_at: z.string(),
   /** `payload` is the JSON text of the signed entry that has decided the transfer. */
   receipt: z.looseObject({ payload: z.string() }),
 };
@@ -312,7 +310,7 @@ function toPaymentResult(response: z.infer<typeof TransferResponse>): PaymentRes
     outcome: 'reason' in response ? response.reason : response.outcome,
     entry: Number(signedEntry['sequence']),
     hash: hash('sha256', receipt.payload).slice(0, SHORT_HASH_LENGTH),
-    finalMs: Date.parse(response.accepted_at ?? response.final_at),
+    finalMs: Date.parse(response.accepted_at),
     receipt,
   };
 }

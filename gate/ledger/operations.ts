@@ -59,7 +59,7 @@ const PaymentResultSchema = z.strictObject({
   hash: ShortText.optional(),
   /** When the ledger claims to have accepted the payment (`accepted_at`), in milliseconds since the epoch. */
   finalMs: z.number().optional(),
-  /** The name of the process that has sent the result. Histories from version 2.0 do not have this field. */
+  /** The name of the process that has sent the result. A payment without a result has none. */
   responder: ShortText.optional(),
 });
 export type PaymentResult = z.infer<typeof PaymentResultSchema>;
@@ -114,8 +114,8 @@ export const LEDGER_EVENTS = {
       issued: createListSchema(z.tuple([ShortText, z.number()]).readonly()),
       /** The names of the cluster's nodes, from which checkers compute the ledger's layout (./layout.ts). */
       nodes: createListSchema(ShortText),
-      /** The interval between the steady payments at each site. Histories from version 2.0 do not have this field. */
-      payEveryMs: z.number().optional(),
+      /** The interval between the steady payments at each site. */
+      payEveryMs: z.number(),
     }),
   ),
 

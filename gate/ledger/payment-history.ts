@@ -50,7 +50,7 @@ export class PaymentHistory {
   takeover: Takeover | null = null;
   /** The decisions in entries that the takeover has abandoned. No other field of this class counts them. */
   readonly abandonedPayments: Payment[] = [];
-  /** The interval of the "steady" payments, which are sent at a fixed rate. It is 0 if the history does not have it. */
+  /** The interval of the "steady" payments, which are sent at a fixed rate. */
   steadyPaymentIntervalMs = 0;
   /** When the first steady payment was sent, or Infinity if there is none. */
   firstSteadyPaymentAt = Infinity;
@@ -104,7 +104,7 @@ export class PaymentHistory {
     if (LEDGER_EVENTS.genesis.is(op)) {
       this.initialBalances = new Map(op.value.issued);
       this.layout = createLedgerLayout(op.value.nodes);
-      this.steadyPaymentIntervalMs = op.value.payEveryMs ?? 0;
+      this.steadyPaymentIntervalMs = op.value.payEveryMs;
     }
     if (LEDGER_EVENTS.drill.is(op) && op.value.step === 'taken-over')
       this.#addTakeover({ ...op.value, time: op.time });

@@ -98,7 +98,7 @@ export class PaymentMeter {
     this.#latestOpTime = Math.max(this.#latestOpTime, op.time);
 
     if (LEDGER_EVENTS.genesis.is(op)) {
-      const paymentIntervalMs = Math.max(MIN_PAYMENT_INTERVAL_MS, op.value.payEveryMs ?? 0);
+      const paymentIntervalMs = Math.max(MIN_PAYMENT_INTERVAL_MS, op.value.payEveryMs);
       this.#outageThresholdMs = PAYMENT_DELAY_GOAL_MS + paymentIntervalMs;
       this.#availabilityMeters.push(new AvailabilityMeter(this.#outageThresholdMs));
     }

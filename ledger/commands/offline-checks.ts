@@ -82,8 +82,7 @@ export function printOutcomes(
 
       unresolvedIds.delete(operation.id);
       const { type: _type, ...transfer } = operation;
-      // An entry has only one time, so that time fills both fields.
-      console.log(JSON.stringify({ ...transfer, sequence, accepted_at: acceptedAt, final_at: acceptedAt }));
+      console.log(JSON.stringify({ ...transfer, sequence, accepted_at: acceptedAt }));
     }
   };
 

@@ -119,7 +119,6 @@ it(
     const time = new Date(paid.finalMs ?? 0).toISOString();
     expect(JSON.parse(await north.sendRequest(`/transfers/${rent.id}`))).toMatchObject({
       accepted_at: time,
-      final_at: time,
     });
     expect(await check(JSON.stringify(paid))).toEqual({
       exitCode: 0,
