@@ -13,16 +13,24 @@ function orderPayment({ url, id, signal }) {
   return fetch(`${url}/payments`, { method: 'POST', body: JSON.stringify(payment), signal });
 }
 
-/** Lists how often the ledger has paid each order. The id of a transfer ends with the reference of its order. */
+/** Lists how often the ledger has paid each order. */
 async function listPaidOrders(context) {
   const settledTransfers = await readSettledTransfers(context);
-  const transfersByReference = Map.groupBy(settledTransfers, ({ id }) => id.split('.').at(-1));
+  const transfersByReference = Map.groupBy(settledTransfers, ({ id }) => parseReference(id));
 
   return Array.from(transfersByReference, ([reference, transfers]) => ({
     id: reference,
     processed: transfers.length,
     evidence: transfers.map(formatTransfer).join(' + '),
   }));
+}
+
+/** The name in a transfer's id is the reference of its order, to which the original gateway adds a suffix. */
+function parseReference(id) {
+  return id
+    .split('.')
+    .at(-1)
+    .replace(/--[0-9a-f]{4}$/, '');
 }
 
 async function readSettledTransfers({ node, signal }) {

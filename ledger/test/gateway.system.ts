@@ -16,9 +16,9 @@ const SWEEP = [
 const SCOPE_OF_PITCH = ['--only', 'message', 'syscall'];
 const CORRECTED = ['--var', 'version=corrected'];
 
-/** Matches two transfers whose ids differ only in their deadline. */
+/** Matches two transfers whose names differ only in their suffix. */
 const DOUBLE_PAYMENT =
-  /item (\S+), .* processed 2 times: R\$ 250 ana → bia \(north\.\d+\.\1\) \+ R\$ 250 ana → bia \(north\.\d+\.\1\)/;
+  /item (\S+), .* processed 2 times: R\$ 250 ana → bia \(north\.\d+\.\1--\w+\) \+ R\$ 250 ana → bia \(north\.\d+\.\1--\w+\)/;
 
 describe('the pitch', () => {
   it('finds the double payment of the original gateway', async () => {

@@ -1,6 +1,6 @@
 /**
- * The corrected gateway: it stores the whole id before it sends a payment. Every retry has that id, even after a crash,
- * and the ledger settles one id only once.
+ * The corrected gateway: a payment's name is its reference, and the ledger settles one name only once. The gateway also
+ * stores the whole id before it sends a payment, so a retry is safe even after the ledger has forgotten the name.
  */
 import { startGateway } from './gateway.ts';
 import { createTransferId } from './ledger-client.ts';

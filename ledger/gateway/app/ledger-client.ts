@@ -12,9 +12,9 @@ const BAD_REQUEST = 400;
 const STATUSES_THAT_NEED_REVIEW = [409, 410];
 
 /** Returns an id of the form `SITE.DEADLINE.NAME`, with a deadline that counts from now. */
-export function createTransferId(reference: string): string {
+export function createTransferId(name: string): string {
   const deadline = Math.floor(Date.now() / 1_000) + DEADLINE_SECONDS;
-  return `${LEDGER_SITE}.${deadline}.${reference}`;
+  return `${LEDGER_SITE}.${deadline}.${name}`;
 }
 
 /**
