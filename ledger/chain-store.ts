@@ -17,6 +17,7 @@
  *     entry/checkpoint                       The name of the newest checkpoint, for readers that have fallen behind.
  *     entry/<sequence>                       A final entry from an archive, from the operator, or from release 2.0.
  *     checkpoint/<epoch>/<sequence>/<part>   A part of a checkpoint from release 2.0.
+ *     offsite/<epoch>                        The last entry known to be outside the site (see ./offsite-copier.ts).
  *     backlog/…                              Archive files that could not be written to disk yet (see ./backlog.ts).
  *
  * All methods throw LatticeError if the nodes fail.
@@ -37,12 +38,12 @@ import {
   type Entry,
   type Operation,
 } from './core/schema.ts';
-import { formatRegisterName } from './core/site.ts';
+import { formatRegisterName, parseRegisterWitness } from './core/site.ts';
 import { getOldestRetainedSequence, getQuorumSize, type SiteState } from './core/state.ts';
 import { tryParseJson, type LedgerSigner, type SignedStatement } from './signer.ts';
 import type { NodeClients } from './node-clients.ts';
 import { Ring, type ValuesBySequence } from './ring.ts';
-import { freeSlots, readSlots, storeInPool } from './slots.ts';
+import { freeSlots, MAX_CONCURRENT_WRITES, readSlots, storeInPool } from './slots.ts';
 
 /** The number of entries that are read at once. It limits the memory and the time that one step needs. */
 export const ENTRIES_PER_PAGE = 50;
@@ -54,6 +55,8 @@ const CHECKPOINT_PART_CHARACTERS = 30_000;
 const MAX_DELETES_PER_BATCH = 500;
 /** A write that closes a register fails if a process has written the register since it was read. */
 const MAX_CLOSE_ATTEMPTS = 50;
+/** A write of an entry fails if replication has just brought that entry, or another entry of its pool. */
+const MAX_STORE_ATTEMPTS = 3;
 const HTTP_PRECONDITION_FAILED = 412;
 
 /** A Paxos ballot number. Both of its parts have a fixed width, so ballots can be compared as strings. */
@@ -83,6 +86,9 @@ const CheckpointPart = z.object({
   text: z.string(),
 });
 type CheckpointPart = z.infer<typeof CheckpointPart>;
+
+const OffsiteMark = z.object({ sequence: z.int(), hash: z.string() });
+type OffsiteMark = z.infer<typeof OffsiteMark>;
 
 interface StoredCheckpoint {
   readonly name: string;
@@ -133,8 +139,7 @@ export class ChainStore {
    * the read shows which node has stored the write.
    */
   async accessRegister({ acceptor, write }: RegisterCall): Promise<RegisterReading> {
-    // An acceptor's name is `<epoch>/<peer id of the witness>`.
-    const witness = acceptor.slice(acceptor.indexOf('/') + 1);
+    const witness = parseRegisterWitness(acceptor);
     const key = this.#toKey(this.#ownSite, `register/${acceptor}`);
     const client = await this.#nodes.resolveClient(witness);
 
@@ -254,6 +259,39 @@ export class ChainStore {
     );
   }
 
+  /** Makes sure that this node has these consecutive final entries of our chain. */
+  async publishAtNode(client: LatticeClient, entries: readonly RetainedEntry[]): Promise<void> {
+    const ring = this.#createRing(this.#ownSite);
+    const firstSequence = entries[0]?.sequence ?? 0;
+    const storedValues = await ring.read(client, firstSequence, firstSequence + entries.length);
+    const missingEntries = entries.filter(
+      ({ sequence, sealed }) =>
+        !storedValues.get(sequence)?.some((value) => isDeepStrictEqual(value, sealed)),
+    );
+
+    while (missingEntries.length > 0) {
+      const batch = missingEntries.splice(0, MAX_CONCURRENT_WRITES);
+      await Promise.all(
+        batch.map(({ sequence, sealed }) =>
+          retryIfSlotChanged(() => ring.store(client, sequence, sealed, 1)),
+        ),
+      );
+    }
+  }
+
+  /** Records that nodes outside the site have our chain up to this entry. */
+  async writeOffsiteMark(epoch: number, { sequence, hash }: OffsiteMark): Promise<void> {
+    await this.#nodes.put(this.#toKey(this.#ownSite, `offsite/${epoch}`), { sequence, hash }, 1);
+  }
+
+  /** Reads what `writeOffsiteMark` has stored. Concurrent writes leave several marks. */
+  async readOffsiteMarks(epoch: number): Promise<readonly OffsiteMark[]> {
+    const key = this.#toKey(this.#ownSite, `offsite/${epoch}`);
+    const stored = await this.#nodes.sendToAnyNode((client) => client.get(key));
+    const records = stored === null ? [] : [stored, ...stored.siblings];
+    return records.flatMap(({ value }) => OffsiteMark.safeParse(value).data ?? []);
+  }
+
   /**
    * Stores final entries that only an archive or a register has. They bypass the ring, because they may far exceed its
    * size.
@@ -347,6 +385,7 @@ export class ChainStore {
    *
    * @param isNew Whether this process has not stored the checkpoint before. It is then written even if a node already
    *   has it, because too few nodes may have it.
+   * @param beforeRemoval Is awaited between the storing of a new checkpoint and the removal of what it replaces.
    * @returns `behind` if the lattice has a newer checkpoint, `repaired` if the checkpoint had been lost and was written
    *   again, and otherwise `kept`.
    */
@@ -354,6 +393,7 @@ export class ChainStore {
     state: SiteState,
     signedCheckpoint: SignedStatement,
     isNew: boolean,
+    beforeRemoval: () => Promise<void>,
   ): Promise<'kept' | 'repaired' | 'behind'> {
     const name = getCheckpointName(state);
     const text = JSON.stringify(signedCheckpoint);
@@ -364,13 +404,7 @@ export class ChainStore {
     if (storedCheckpoints.some((checkpoint) => checkpoint.name > name)) return 'behind';
 
     const isMissing = !storedCheckpoints.some((checkpoint) => checkpoint.text === text);
-    if (isNew || isMissing) {
-      // The parts are stored in a pool of slots, whose keys share this prefix.
-      const poolPrefix = this.#toKey(this.#ownSite, 'checkpoint/slot/');
-      await this.#nodes.sendToAnyNode((client) =>
-        storeInPool(client, poolPrefix, splitCheckpoint(name, text), minCopies),
-      );
-    }
+    if (isNew || isMissing) await this.storeCheckpointParts(state, signedCheckpoint, minCopies);
 
     const nameKey = this.#toKey(this.#ownSite, 'entry/checkpoint');
     if (!isNew) {
@@ -380,9 +414,36 @@ export class ChainStore {
     }
 
     await this.#nodes.put(nameKey, name, minCopies);
+    await beforeRemoval();
     await this.#removeCheckpointsBefore(name);
     await this.#removeEntriesBefore(getOldestRetainedSequence(state));
     return 'kept';
+  }
+
+  /** Stores a checkpoint of our chain on at least `minCopies` nodes, and removes nothing. */
+  storeCheckpointParts(
+    state: SiteState,
+    signedCheckpoint: SignedStatement,
+    minCopies: number,
+  ): Promise<void> {
+    const parts = splitCheckpoint(getCheckpointName(state), JSON.stringify(signedCheckpoint));
+    return this.#nodes.sendToAnyNode((client) => storeInPool(client, this.#checkpointPool, parts, minCopies));
+  }
+
+  /** Makes sure that this node has a checkpoint of our chain, and removes nothing. */
+  storeCheckpointAtNode(
+    client: LatticeClient,
+    state: SiteState,
+    signedCheckpoint: SignedStatement,
+  ): Promise<void> {
+    const name = getCheckpointName(state);
+    const text = JSON.stringify(signedCheckpoint);
+
+    return retryIfSlotChanged(async () => {
+      const storedCheckpoints = await this.#readCheckpoints(client, this.#ownSite, name);
+      const isMissing = !storedCheckpoints.some((checkpoint) => checkpoint.text === text);
+      if (isMissing) await storeInPool(client, this.#checkpointPool, splitCheckpoint(name, text), 1);
+    });
   }
 
   /**
@@ -543,14 +604,13 @@ export class ChainStore {
   }
 
   async #removeCheckpointsBefore(name: string): Promise<void> {
-    const prefix = this.#toKey(this.#ownSite, 'checkpoint/slot/');
     // A value that is not a valid part counts as older too.
     const isOlder = (value: Json): boolean => {
       const partName = CheckpointPart.safeParse(value).data?.name ?? '';
       return partName < name;
     };
     await this.#nodes.sendToAnyNode(async (client) => {
-      const slots = await readSlots(client, { prefix });
+      const slots = await readSlots(client, { prefix: this.#checkpointPool });
       return freeSlots(client, slots, isOlder);
     });
 
@@ -597,6 +657,11 @@ export class ChainStore {
         );
       }
     });
+  }
+
+  /** The common prefix of the slots that hold the parts of our checkpoints. */
+  get #checkpointPool(): string {
+    return this.#toKey(this.#ownSite, 'checkpoint/slot/');
   }
 
   #createRing(site: string): Ring {
@@ -713,6 +778,18 @@ function mergeValues(first: ValuesBySequence, second: ValuesBySequence): ValuesB
     merged.set(sequence, [...firstValues, ...secondValues]);
   }
   return merged;
+}
+
+/** Repeats a write to a pool if the slot that it has chosen has changed in the meantime. */
+async function retryIfSlotChanged(store: () => Promise<void>): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await store();
+    } catch (error) {
+      const hasSlotChanged = error instanceof LatticeError && error.status === HTTP_PRECONDITION_FAILED;
+      if (!hasSlotChanged || attempt === MAX_STORE_ATTEMPTS) throw error;
+    }
+  }
 }
 
 /**

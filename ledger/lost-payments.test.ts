@@ -22,6 +22,7 @@ const abandoned = append(lastKept, 'old', [
   decide('repeated'),
   decide('expired-later'),
   decide('changed'),
+  decide('postponed'),
   decide('rejected', 'no-funds'),
   decide('reversed', 'no-funds'),
 ]);
@@ -31,6 +32,7 @@ const newest = append(recovery, 'new', [
   decide('expired-later', 'expired'),
   { ...decide('changed'), amount: 11 },
   decide('reversed'),
+  { ...decide('postponed'), id: `north.${DEADLINE_SECONDS + 20}.postponed` },
 ]);
 const SURVIVING_CHAIN = [first, lastKept, recovery, newest];
 
@@ -46,6 +48,7 @@ it.each([
     repeated: 'kept',
     'expired-later': 'lost',
     changed: 'lost',
+    postponed: 'kept',
     rejected: 'kept',
     reversed: 'settled-after-rejection',
   });
@@ -95,7 +98,11 @@ function check(entries: readonly Entry[], receiptEntries: readonly Entry[], expo
   const head = { site: 'north', sequence: newest.sequence, hash: newest.hash, time: exportTime };
   const readLines = () => entries.map(({ sealed }) => JSON.stringify(sealed));
   const receipts = receiptEntries.flatMap((entry) =>
-    entry.operations.map((decision): ProvenDecision => ({ ...entry, decision: decision as Decision })),
+    entry.operations.map((decision): ProvenDecision => ({
+      ...entry,
+      decision: decision as Decision,
+      isSiteOnly: true,
+    })),
   );
   return checkReceipts(signer, { head, readLines }, receipts);
 }

@@ -3,7 +3,7 @@
  * has survived. A takeover continues a site's hash chain after the newest entry that can be found. The lost site may
  * have written later entries, which are *abandoned*.
  *
- * A receipt for an abandoned entry does not always prove a loss. The payer may have sent the same id again, and the
+ * A receipt for an abandoned entry does not always prove a loss. The payer may have sent the same name again, and the
  * surviving chain may then have settled it.
  *
  * Unlike an audit, the comparison needs the chain only from the last entry that the takeover has kept. It therefore
@@ -12,10 +12,11 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { BranchFilter } from './branches.ts';
 import {
+  hasSameContent,
   isRecoveryEntry,
-  isSameTransfer,
   MAX_DEADLINE_AHEAD_MS,
   parseDeadlineMs,
+  parseTransferName,
   sum,
   type Decision,
   type Entry,
@@ -56,6 +57,8 @@ interface ChainEnd {
   readonly keys: Set<string>;
   readonly receiptEntryHashes: Set<string>;
   readonly decisionsById: Map<string, Decision>;
+  /** The transfers that have settled since a takeover, by name. */
+  readonly newSettlementsByName: Map<string, Decision>;
 }
 
 /** A payment that was accepted just before its deadline may appear in the chain this much later. */
@@ -132,6 +135,7 @@ async function readChainEnd(
 ): Promise<ChainEnd> {
   const wantedHashes = new Set(receipts.map(({ hash }) => hash));
   const wantedIds = new Set(receipts.map(({ decision }) => decision.id));
+  const wantedNames = new Set([...wantedIds].map(parseTransferName));
   const branchFilter = new BranchFilter(signer, head.site, readLines);
   let chainEnd: ChainEnd | undefined;
 
@@ -151,6 +155,7 @@ async function readChainEnd(
         keys: new Set(),
         receiptEntryHashes: new Set(),
         decisionsById: new Map(),
+        newSettlementsByName: new Map(),
       };
     chainEnd.lastEntry = entry;
     chainEnd.hasRecovery ||= isRecoveryEntry(entry);
@@ -158,8 +163,12 @@ async function readChainEnd(
 
     if (wantedHashes.has(entry.hash)) chainEnd.receiptEntryHashes.add(entry.hash);
     for (const operation of entry.operations) {
-      const isWanted = operation.type === 'transfer' && wantedIds.has(operation.id);
-      if (isWanted) chainEnd.decisionsById.set(operation.id, operation);
+      if (operation.type !== 'transfer') continue;
+      if (wantedIds.has(operation.id)) chainEnd.decisionsById.set(operation.id, operation);
+
+      const name = parseTransferName(operation.id);
+      const isNewSettlement = chainEnd.hasRecovery && operation.outcome === 'settled';
+      if (isNewSettlement && wantedNames.has(name)) chainEnd.newSettlementsByName.set(name, operation);
     }
   }
 
@@ -187,10 +196,14 @@ function determineStatus(receipt: ProvenDecision, chainEnd: ChainEnd, head: Chai
   if (!coversAllRetries) return 'unknown';
 
   const survivingDecision = decisionsById.get(decision.id);
-  const hasSettled = survivingDecision?.outcome === 'settled' && isSameTransfer(survivingDecision, decision);
+  const hasSettled = survivingDecision?.outcome === 'settled' && hasSameContent(survivingDecision, decision);
   if (decision.outcome !== 'settled') return hasSettled ? 'settled-after-rejection' : 'kept';
   // mutation point: ledger-lost-payments
   if (hasSettled) return 'kept';
+
+  // The payer may also have repeated the payment with a later deadline.
+  const repetition = chainEnd.newSettlementsByName.get(parseTransferName(decision.id));
+  if (repetition !== undefined && hasSameContent(repetition, decision)) return 'kept';
 
   const isBeforeDeadline = head.time <= parseDeadlineMs(decision.id) + DECISION_DELAY_MS;
   return survivingDecision === undefined && isBeforeDeadline ? 'lost-so-far' : 'lost';

@@ -57,6 +57,9 @@ export function createMetricsRenderer(service: Service): () => Promise<string> {
       '1 from a failed write to the archive until the archive has caught up, otherwise 0.',
     ),
   );
+  const cutOffGauge = new Gauge(
+    about('cut_off', '1 while new payments reach no node outside the site, otherwise 0.'),
+  );
 
   events.on('repaired', () => repairCounter.inc());
   events.on('advanced', (entry) => {
@@ -77,6 +80,7 @@ export function createMetricsRenderer(service: Service): () => Promise<string> {
     reachableWitnessesGauge.set(site.proposer.reachableWitnessCount);
     lostRegistersGauge.set(site.proposer.lostRegisterNames.length);
     archiveFailingGauge.set(service.archiveAlarm === null ? 0 : 1);
+    cutOffGauge.set(service.isCutOff ? 1 : 0);
     waitingTransfersGauge.set(site.pendingTransferCount);
     // A book is this process's copy of one site's ledger. Its head is the last entry.
     for (const [siteName, { state }] of site.books)

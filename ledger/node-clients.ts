@@ -27,6 +27,14 @@ export interface NodeIdentity {
   readonly incarnation?: string | undefined;
 }
 
+/** The peer ids of the nodes that one node does not take for dead. */
+interface NodeContacts {
+  /** The node itself, and the nodes with which it is in contact. */
+  readonly liveIds: readonly string[];
+  /** The nodes that it suspects, or has not contacted. */
+  readonly uncertainIds: readonly string[];
+}
+
 /** The range in which a node's clock was when the node responded, in milliseconds since the epoch. */
 type ClockRange = Pick<ClockReport, 'earliestMs' | 'latestMs'>;
 
@@ -131,8 +139,7 @@ export class NodeClients {
   /** @throws LatticeError if the node does not report its time. */
   async readClock(peerId: string): Promise<ClockReport> {
     const client = await this.resolveClient(peerId);
-    const url = this.#options.urls[this.clients.indexOf(client)] ?? '';
-    const { peerId: responderId, clock, requestedAt } = await this.#requestIdentity(url);
+    const { peerId: responderId, clock, requestedAt } = await this.#requestIdentity(this.#getUrl(client));
 
     if (responderId !== peerId) {
       this.forgetUrl(peerId);
@@ -140,6 +147,17 @@ export class NodeClients {
     }
 
     return { ...clock, requestedAt };
+  }
+
+  /**
+   * Fetches the contacts of the first node that responds.
+   *
+   * @throws LatticeError if the nodes fail.
+   */
+  fetchContacts(): Promise<NodeContacts> {
+    return this.sendToAnyNode((client) =>
+      fetchContacts(this.#getUrl(client), this.#options.token, this.#fetch),
+    );
   }
 
   /** Makes the next request look up this node's URL again. Call this if the URL may have led to another node. */
@@ -187,6 +205,10 @@ export class NodeClients {
     await this.sendToAnyNode((client) =>
       client.put(key, value, { w: minCopies, timeoutMs: CLIENT_OPTIONS.callMs }),
     );
+  }
+
+  #getUrl(client: LatticeClient): string {
+    return this.#options.urls[this.clients.indexOf(client)] ?? '';
   }
 
   #startAttempt<T>(
@@ -253,7 +275,8 @@ export async function fetchIdentity(
   const identity = IdentityBody.safeParse(body).data;
   if (identity === undefined) {
     const detail =
-      ProblemBody.safeParse(body).data?.detail ?? 'No node responds. Check the URL, and that the node is running.';
+      ProblemBody.safeParse(body).data?.detail ??
+      'No node responds. Check the URL, and that the node is running.';
     throw new LatticeError(`${url}: ${detail}`, NO_HTTP_STATUS);
   }
 
@@ -263,21 +286,28 @@ export async function fetchIdentity(
 }
 
 /**
- * Fetches the peer ids of the node at this URL, and of the other nodes with which it is in contact.
+ * Fetches what the node at this URL knows about its contact with the other nodes.
  *
  * @throws LatticeError if the node does not respond with its status.
  */
-export async function fetchLivePeerIds(
+export async function fetchContacts(
   url: string,
   token: string | undefined,
   fetch: typeof globalThis.fetch,
-): Promise<readonly string[]> {
+): Promise<NodeContacts> {
   const response = await sendNodeRequest(url, '/api/lattice/p2p/status', token, fetch);
   const status = NodeStatus.safeParse(await response?.json().catch(() => null)).data;
   if (status === undefined) throw new LatticeError(`${url} does not report its status.`, NO_HTTP_STATUS);
 
-  const livePeers = status.peers.filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
-  return [status, ...livePeers].map((node) => node.peer_id);
+  const liveIds = [status.peer_id];
+  const uncertainIds: string[] = [];
+  for (const { peer_id: peerId, p2p, http } of status.peers) {
+    const states = [p2p.state, http.state];
+    const isDead = states.includes('dead') && !states.includes('suspect');
+    if (states.includes('alive')) liveIds.push(peerId);
+    else if (!isDead) uncertainIds.push(peerId);
+  }
+  return { liveIds, uncertainIds };
 }
 
 /**

@@ -49,7 +49,8 @@ function verifyTransferResult(result: JsonObject, signer: LedgerSigner): ProvenD
   const { outcome, reason = outcome } = result;
   const unsignedFields: JsonObject = { ...result, outcome: outcome === 'rejected' ? reason : outcome };
 
-  const isConsistent = Object.entries(receipt.decision).every(([field, provenValue]) => {
+  const provenFields = { ...receipt.decision, site_only: receipt.isSiteOnly };
+  const isConsistent = Object.entries(provenFields).every(([field, provenValue]) => {
     const unsignedValue = unsignedFields[field];
     return unsignedValue === undefined || unsignedValue === null || unsignedValue === provenValue;
   });

@@ -19,10 +19,10 @@ import { computeAccounts, areBooksConsistent, computeAgeMs } from './core/balanc
 import { parseDecision, type Book } from './core/book.ts';
 import { Draft } from './core/draft.ts';
 import {
+  hasSameContent,
   MAX_DEADLINE_AHEAD_MS,
   parseDeadlineMs,
   parseDecidingSite,
-  isSameTransfer,
   SignedOrder,
   Transfer,
 } from './core/schema.ts';
@@ -59,6 +59,8 @@ const MAX_UNAUTHENTICATED_CONNECTIONS = 1_024;
  * order out, this process normally learns of it within a second.
  */
 const PRECEDING_ORDER_TIMEOUT_MS = 5_000;
+/** How long an order, or the lookup of a decided transfer, waits for its entry to reach a node outside the site. */
+const PLACEMENT_TIMEOUT_MS = 5_000;
 const MAX_PROBLEM_DETAIL_LENGTH = 1_000;
 
 const TransferBatch = z.array(Transfer).min(1).max(1_000);
@@ -172,9 +174,12 @@ function addAuthenticatedRoutes(app: Express, service: Service): void {
     response.json(isBatch ? { transfers: results } : firstResult);
   });
 
-  app.get('/transfers/:id', (request, response) => {
+  app.get('/transfers/:id', async (request, response) => {
     const id = Transfer.shape.id.parse(request.params.id);
     requireIdOfThisSite(service, id);
+
+    const isDecided = !requireOwnBook(service).isOpenId(id);
+    if (isDecided) await service.waitUntil(() => isReportable(service, id), PLACEMENT_TIMEOUT_MS);
 
     const result = createTransferResult(service, requireOwnBook(service), { id });
     if (result.outcome === 'pending') {
@@ -217,6 +222,11 @@ function addAuthenticatedRoutes(app: Express, service: Service): void {
     const waitMs = WaitQuery.parse(request.query).wait_ms;
 
     const isDone = await executeOrder(service, signedOrder, waitMs);
+    // A recovery is carried out by a process that has not started, and so copies nothing yet.
+    const entry = site.book?.entries.at(-1);
+    if (isDone && entry !== undefined && signedOrder.order.type !== 'recover')
+      await service.waitUntil(() => service.requestPlacement(entry) !== 'undecided', PLACEMENT_TIMEOUT_MS);
+
     response.status(isDone ? 200 : 202).json({ outcome: isDone ? 'done' : 'pending' });
   });
 
@@ -248,28 +258,26 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
   // An id that the site has already accepted is not validated again. It must never get the outcome `invalid`, because
   // that outcome promises that no money has moved.
   const isDecided = ({ id }: Transfer): boolean =>
-    parseDecidingSite(id) === site.name && bookBefore.isTransferIdUsed(id);
-  if (transfers.every(isDecided))
-    return transfers.map((transfer) => createTransferResult(service, bookBefore, transfer));
-
-  const time = requireTime(service, site.getEntryTime(performance.now()));
+    parseDecidingSite(id) === site.name && !bookBefore.isOpenId(id);
+  // A process reports the outcomes that it knows even if its clock is wrong, or if it is busy.
+  const time = transfers.every(isDecided) ? null : requireTime(service, site.getEntryTime(performance.now()));
   const validationErrors = transfers.map((transfer) => {
-    const isAccepted = isDecided(transfer) || site.isTransferPending(transfer.id);
+    const isAccepted = time === null || isDecided(transfer) || site.isTransferPending(transfer.id);
     return isAccepted ? null : findValidationError(site, transfer, time);
   });
   const validTransfers = transfers.filter((_, i) => validationErrors[i] === null);
-  if (site.pendingTransferCount + validTransfers.length > MAX_PENDING_TRANSFERS)
+  if (time !== null && site.pendingTransferCount + validTransfers.length > MAX_PENDING_TRANSFERS)
     throw new Problem(
       'busy',
       'Too many transfers are waiting for an outcome. Retry later with the same ids.',
     );
 
-  // `service.submit` calls `areAllDecided` after each new entry. Each call continues at the first undecided transfer.
+  // `service.submit` calls `areAllDecided` after each change. Each call continues at the first undecided transfer.
   let decidedCount = 0;
   const areAllDecided = (): boolean => {
     while (decidedCount < validTransfers.length) {
       const nextId = validTransfers[decidedCount]?.id ?? '';
-      if (!site.book?.isTransferIdUsed(nextId)) return false;
+      if (!isReportable(service, nextId)) return false;
       decidedCount += 1;
     }
     return true;
@@ -282,6 +290,15 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
     if (validationError === null) return createTransferResult(service, bookAfter, transfer);
     return { outcome: 'invalid', ...transfer, detail: validationError } as const;
   });
+}
+
+/** Returns whether the id has an outcome that need not wait for a copy outside the site. */
+function isReportable(service: Service, id: string): boolean {
+  const { book } = service.site;
+  if (book === undefined || book.isOpenId(id)) return false;
+
+  const location = book.findOutcomeLocation(id);
+  return location === undefined || service.requestPlacement(location.entry) !== 'undecided';
 }
 
 /**
@@ -329,26 +346,34 @@ function findValidationError(site: Site, { id, from, to }: Transfer, nowMs: numb
  * @param requested The transfer that the client has sent, or only the id that the client has queried.
  */
 function createTransferResult(service: Service, book: Book, requested: Transfer | Pick<Transfer, 'id'>) {
-  const location = book.findDecisionLocation(requested.id);
+  const location = book.findOutcomeLocation(requested.id);
   if (location === undefined) {
     // An id that counts as used but cannot be found is so old that only the archive may have its outcome.
     const outcome = book.isTransferIdUsed(requested.id) ? 'archived' : 'pending';
     return { outcome, ...requested } as const;
   }
 
+  const placement = service.requestPlacement(location.entry);
+  if (placement === 'undecided') return { outcome: 'pending', ...requested } as const;
+
   // `sealed` is the entry in its stored form, and `index` is the transfer's position within the entry.
   const { type: _type, outcome, ...transfer } = parseDecision(location.entry.sealed, location.index);
   const isFullTransfer = 'amount' in requested;
-  if (isFullTransfer && !isSameTransfer(requested, transfer))
+  if (isFullTransfer && !hasSameContent(requested, transfer))
     return { outcome: 'id-reused', ...requested } as const;
 
   const outcomeFields =
     outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const);
+  // If the name has settled with another deadline, the result describes that transfer, as its receipt does.
+  const repetitionField = transfer.id === requested.id ? {} : { requested_id: requested.id };
+  const isSiteOnly = placement === 'site-only';
   return {
     ...outcomeFields,
     ...transfer,
+    ...repetitionField,
+    site_only: isSiteOnly,
     accepted_at: new Date(location.entry.time).toISOString(),
-    receipt: service.createReceipt(location, book.state),
+    receipt: service.createReceipt(location, book.state, isSiteOnly),
   };
 }
 
@@ -357,8 +382,8 @@ function throwIfErrorResult(result: TransferResult | undefined): void {
   if (result?.outcome === 'id-reused')
     throw new Problem(
       'id-reused',
-      `${result.id} is already the id of a transfer with other accounts or another amount. ` +
-        'Use a new id for a new transfer.',
+      `${result.id}: this id or its name already belongs to a transfer with other accounts or another amount. ` +
+        'Use a new name for a new transfer.',
     );
   if (result?.outcome === 'archived') {
     throw new Problem(

@@ -20,13 +20,15 @@ import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
 import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from './chain-store.ts';
 import type { RetainedEntry, DecisionLocation } from './core/book.ts';
+import type { Placement } from './core/offsite.ts';
 import { isTakeoverEntry, type Entry } from './core/schema.ts';
 import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput, type SiteStatus } from './core/site.ts';
 import { getQuorumSize, type SiteState } from './core/state.ts';
 import type { ConfigDirectory } from './config-directory.ts';
-import type { LedgerSigner, Receipt, SignedStatement } from './signer.ts';
+import type { LedgerSigner, Receipt, SignedStatement, StatementKind } from './signer.ts';
 import { getInclusionPath, buildMerkleTree, type MerkleTree } from './merkle.ts';
 import { isNodeFull, type NodeClients } from './node-clients.ts';
+import { OffsiteCopier, type CompleteCheckpoint } from './offsite-copier.ts';
 
 export interface ServiceDependencies {
   readonly signer: LedgerSigner;
@@ -48,6 +50,8 @@ export interface ServiceOptions {
 interface ServiceEvents {
   /** Our own chain has advanced, either by this entry or, with null, by a jump to a checkpoint. */
   advanced: [entry: Entry | null];
+  /** Our chain has advanced, or one of its entries may have a new placement. */
+  changed: [];
   /** A value that was missing or overwritten in the lattice has been written again. */
   repaired: [];
 }
@@ -60,10 +64,7 @@ interface ChainReads {
   rotationCount: number;
 }
 
-interface ArchivedCheckpoint {
-  readonly state: SiteState;
-  readonly statement: SignedStatement;
-  readonly lastEntry: RetainedEntry | undefined;
+interface ArchivedCheckpoint extends CompleteCheckpoint {
   /** This is true until this process has stored the checkpoint in the lattice. */
   isNew: boolean;
 }
@@ -97,11 +98,12 @@ export class Service {
   readonly #chainStore: ChainStore;
   readonly #archiveImporter: ArchiveImporter;
   readonly #archiver: Archiver;
+  readonly #offsiteCopier: OffsiteCopier;
   readonly #chainReadsBySite = new Map<string, ChainReads>();
   /** The sites whose books are being restored from a checkpoint. */
   readonly #restoringSites = new Set<string>();
   /** A small cache is enough, because payers mostly request receipts for the latest entries. */
-  readonly #receiptDataByEntryHash = new LRUCache<string, SharedReceiptData>({ max: 32 });
+  readonly #receiptDataCache = new LRUCache<string, SharedReceiptData>({ max: 32 });
   /** The end of a chain of promises that archives the checkpoints one at a time, in their order. */
   #archiveQueue: Promise<unknown> = Promise.resolve();
   /**
@@ -118,6 +120,7 @@ export class Service {
   /** When a node last refused a write because it was full, and the node's error message. */
   #fullNodeRefusal = { refusedAt: -Infinity, message: '' };
   #lastLoggedStatus = '';
+  #isOnHold = false;
 
   constructor(dependencies: ServiceDependencies, options: ServiceOptions) {
     const { signer, nodes, directory, logger } = dependencies;
@@ -147,6 +150,16 @@ export class Service {
       },
       options.site,
     );
+    this.#offsiteCopier = new OffsiteCopier({
+      site: this.site,
+      nodes,
+      chainStore: this.#chainStore,
+      isActive: () => this.#mayWriteChain && !this.#isOnHold,
+      getLatestCheckpoint: () => this.#latestCheckpoint,
+      readAllChainsAt: (client) => this.#readAllChainsAt(client),
+      onChange: () => this.events.emit('changed'),
+      handleError: this.#handleLatticeError,
+    });
   }
 
   get status(): SiteStatus {
@@ -165,6 +178,11 @@ export class Service {
     return this.#archiver.alarm;
   }
 
+  /** Whether the process gets its entries to no node outside the site, and says so in new receipts. */
+  get isCutOff(): boolean {
+    return this.#offsiteCopier.isCutOff;
+  }
+
   /**
    * Runs the periodic tasks, and never resolves. Failures of the lattice and of the archive are retried. Any other
    * error ends the process.
@@ -175,6 +193,9 @@ export class Service {
       repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#maintainChain().catch(this.#handleLatticeError)),
       repeatForever(MAINTENANCE_INTERVAL_MS, () =>
         this.#catchUpWithBacklog().catch(this.#handleLatticeError),
+      ),
+      repeatForever(MAINTENANCE_INTERVAL_MS, () =>
+        this.#offsiteCopier.shareProgress().catch(this.#handleLatticeError),
       ),
       repeatForever(ARCHIVE_IMPORT_INTERVAL_MS, () =>
         this.#importArchivesIfStuck().catch(this.#handleLatticeError),
@@ -203,8 +224,7 @@ export class Service {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     let readCount = 0;
     const readWitness = async (witness: string): Promise<void> => {
-      const client = await this.#dependencies.nodes.resolveClient(witness);
-      for (const site of this.site.books.keys()) await this.#readToEnd(client, site);
+      await this.#readAllChainsAt(await this.#dependencies.nodes.resolveClient(witness));
       readCount += 1;
       if (readCount >= getQuorumSize(witnesses.length)) resolve(true);
     };
@@ -241,12 +261,15 @@ export class Service {
     const checkpoint = this.#latestCheckpoint;
     if (checkpoint === null) return true;
 
-    const { state, statement, lastEntry, isNew } = checkpoint;
+    const { state, statement, entries, isNew } = checkpoint;
+    const lastEntry = entries.at(-1);
     // No process could load the checkpoint while its last entry is only in the witnesses' registers.
     const isRetained = lastEntry !== undefined && this.site.book?.entries.includes(lastEntry) === true;
     if (isNew && isRetained) await this.#chainStore.publish(lastEntry, getQuorumSize(state.witnesses.length));
 
-    const result = await this.#chainStore.ensureCheckpointStored(state, statement, isNew);
+    const result = await this.#chainStore.ensureCheckpointStored(state, statement, isNew, () =>
+      this.#offsiteCopier.copyCheckpoint(checkpoint),
+    );
     if (result === 'behind') return false;
 
     checkpoint.isNew = false;
@@ -256,6 +279,7 @@ export class Service {
 
   /** While the process is on hold, it decides no payment and exchanges no money. */
   setOnHold(isOnHold: boolean): void {
+    this.#isOnHold = isOnHold;
     this.#step({ type: 'hold', isOnHold });
   }
 
@@ -269,12 +293,12 @@ export class Service {
     return this.waitUntil(isDone, timeoutMs);
   }
 
-  /** Resolves when `isDone` returns true, or after the timeout. `isDone` is called whenever our chain advances. */
+  /** Resolves when `isDone` returns true, or after the timeout. `isDone` is called at each event `changed`. */
   waitUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
         clearTimeout(timer);
-        this.events.off('advanced', finishIfDone);
+        this.events.off('changed', finishIfDone);
         resolve();
       };
       const finishIfDone = (): void => {
@@ -282,9 +306,14 @@ export class Service {
       };
 
       const timer = setTimeout(finish, timeoutMs);
-      this.events.on('advanced', finishIfDone);
+      this.events.on('changed', finishIfDone);
       finishIfDone();
     });
+  }
+
+  /** Returns where a final entry of our chain is known to be. The process then makes sure that it gets off-site. */
+  requestPlacement(entry: RetainedEntry): Placement {
+    return this.#offsiteCopier.requestPlacement(entry);
   }
 
   /** Returns whether this process has the private key that belongs to the public key. */
@@ -312,24 +341,27 @@ export class Service {
   /**
    * Creates the receipt for the transfer at this position of an entry. All receipts of an entry share one signature.
    */
-  createReceipt({ entry, index }: DecisionLocation, state: SiteState): Receipt {
+  createReceipt({ entry, index }: DecisionLocation, state: SiteState, isSiteOnly: boolean): Receipt {
     const { header, operations } = entry.sealed;
-    const sharedData = this.#receiptDataByEntryHash.get(entry.hash) ?? {
-      statement: this.signStatement('receipt', header, state),
+    const kind = isSiteOnly ? 'site-only-receipt' : 'receipt';
+    const cacheKey = `${kind} ${entry.hash}`;
+    const sharedData = this.#receiptDataCache.get(cacheKey) ?? {
+      statement: this.signStatement(kind, header, state),
       tree: buildMerkleTree(operations),
     };
-    this.#receiptDataByEntryHash.set(entry.hash, sharedData);
+    this.#receiptDataCache.set(cacheKey, sharedData);
 
     return {
       ...sharedData.statement,
       operation: operations[index] ?? '',
       index,
       path: getInclusionPath(sharedData.tree, index),
+      ...(isSiteOnly ? { site_only: true } : {}),
     };
   }
 
   /** Signs a payload with the key that the site has in this state. */
-  signStatement(kind: 'receipt' | 'head' | 'checkpoint', payload: string, state: SiteState): SignedStatement {
+  signStatement(kind: StatementKind, payload: string, state: SiteState): SignedStatement {
     const signature = this.signer.sign(kind, payload, this.#requirePrivateKey(state.key));
 
     // If an operator's order has assigned the key, the statement includes that order, so that anybody can verify it.
@@ -347,7 +379,7 @@ export class Service {
     switch (effect.type) {
       case 'call': {
         // Reads or writes a witness's register, which `effect.acceptor` names. `reading` is null if the access fails.
-        const reading = await this.#chainStore.accessRegister(effect).catch(this.#handleLatticeError);
+        const reading = await this.#offsiteCopier.accessRegister(effect).catch(this.#handleLatticeError);
         this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
         return;
       }
@@ -363,12 +395,14 @@ export class Service {
           this.#chainStore.publish(effect.entry, effect.copies),
         );
         this.#step({ type: 'published', sequence: effect.entry.sequence });
+        this.#offsiteCopier.copyUpTo(effect.entry.sequence);
         return;
       case 'read':
         return this.#readChain(effect.site);
       case 'advanced':
         this.#missingSequence = null;
         this.events.emit('advanced', effect.entry);
+        this.events.emit('changed');
         return;
       case 'checkpoint':
         this.#archiveQueue = this.#archiveQueue.then(() => this.#archiveCheckpoint(effect));
@@ -377,8 +411,13 @@ export class Service {
     }
   }
 
+  get #mayWriteChain(): boolean {
+    return this.site.hasStarted && !['fenced', 'forked'].includes(this.status.status);
+  }
+
   #tick(): void {
     this.#step({ type: 'tick' });
+    this.#offsiteCopier.tick();
     this.#logStatusIfChanged();
   }
 
@@ -399,6 +438,10 @@ export class Service {
     reads.pendingSinceByClient.delete(client);
 
     if (mayHaveMoreEntries) await this.#readChain(site);
+  }
+
+  async #readAllChainsAt(client: LatticeClient): Promise<void> {
+    for (const site of this.site.books.keys()) await this.#readToEnd(client, site);
   }
 
   async #readToEnd(client: LatticeClient, site: string): Promise<void> {
@@ -497,7 +540,7 @@ export class Service {
     if (!this.hasKey(state.key)) return;
 
     const statement = this.signStatement('checkpoint', JSON.stringify(snapshot), state);
-    this.#latestCheckpoint = { state, statement, lastEntry: segments.at(-1)?.at(-1), isNew: true };
+    this.#latestCheckpoint = { state, statement, entries: segments.flat(), isNew: true };
   }
 
   /**
@@ -505,8 +548,8 @@ export class Service {
    * lost entries again.
    */
   async #maintainChain(): Promise<void> {
-    const { book, hasStarted } = this.site;
-    if (book === undefined || !hasStarted || ['fenced', 'forked'].includes(this.status.status)) return;
+    const { book } = this.site;
+    if (book === undefined || !this.#mayWriteChain) return;
 
     const isCheckpointCurrent = await this.storeCheckpoint();
     if (!isCheckpointCurrent) return;
@@ -598,6 +641,7 @@ export class Service {
       witnesses: site.proposer.reachableWitnessCount,
       lostRegisters: site.proposer.lostRegisterNames,
       unreachable: unreachableSites,
+      isCutOff: this.isCutOff,
       troubles: [...site.chainProblems.values()],
     };
 
@@ -607,7 +651,7 @@ export class Service {
     if (statusText === this.#lastLoggedStatus) return;
     this.#lastLoggedStatus = statusText;
 
-    const level = chooseLogLevel(status, site);
+    const level = chooseLogLevel(status, site, this.isCutOff);
     this.#dependencies.logger.log(level, 'status changed', {
       ...logFields,
       lastError: this.#lastLatticeError,
@@ -621,12 +665,12 @@ async function repeatForever(intervalMs: number, task: () => unknown): Promise<n
   while (true) await Promise.all([task(), sleep(intervalMs)]);
 }
 
-function chooseLogLevel({ status }: SiteStatus, site: Site) {
+function chooseLogLevel({ status }: SiteStatus, site: Site, isCutOff: boolean) {
   const hasUnreadableChain = site.chainProblems.size > 0;
   const needsOperator =
     ['incomplete', 'wrong-clock', 'no-key', 'fenced', 'forked'].includes(status) || hasUnreadableChain;
   if (needsOperator) return 'error';
 
   const hasWitnessLostVotes = site.proposer.lostRegisterNames.length > 0;
-  return status === 'paused' || hasWitnessLostVotes ? 'warn' : 'info';
+  return status === 'paused' || hasWitnessLostVotes || isCutOff ? 'warn' : 'info';
 }

@@ -47,6 +47,11 @@ const Receipt = SignedStatement.extend({
   index: z.int().min(0),
   /** The Merkle path from the operation to the root in the entry's header. */
   path: z.array(z.hex().length(64)).max(32).readonly(),
+  /**
+   * Present if no node outside the site was known to have the entry. Such a receipt has its own kind of signature, so
+   * that nobody can remove the field.
+   */
+  site_only: z.literal(true).optional(),
 });
 export type Receipt = z.infer<typeof Receipt>;
 
@@ -60,9 +65,13 @@ export type ChainHead = z.infer<typeof ChainHead>;
 export interface ProvenDecision extends EntryHeader {
   readonly hash: string;
   readonly decision: Decision;
+  /** Whether the receipt says that the outcome was on its own site only. */
+  readonly isSiteOnly: boolean;
 }
 
-type SignatureKind = 'genesis' | 'order' | 'entry' | 'receipt' | 'head' | 'checkpoint';
+/** What a site can state about its decided entries. */
+export type StatementKind = 'receipt' | 'site-only-receipt' | 'head' | 'checkpoint';
+type SignatureKind = 'genesis' | 'order' | 'entry' | StatementKind;
 
 /** This class holds no private keys. The methods that sign take the key as a parameter. */
 export class LedgerSigner {
@@ -158,12 +167,14 @@ export class LedgerSigner {
     if (header === undefined || decision === undefined) return null;
 
     const isFromResponsibleSite = parseDecidingSite(decision.id) === header.site;
-    if (!isFromResponsibleSite || !this.#isSignedBySite('receipt', receipt, header.site)) return null;
+    const isSiteOnly = receipt.site_only === true;
+    const kind = isSiteOnly ? 'site-only-receipt' : 'receipt';
+    if (!isFromResponsibleSite || !this.#isSignedBySite(kind, receipt, header.site)) return null;
 
     const computedRoot = computeRootFromPath(receipt.operation, receipt.index, header.count, receipt.path);
     if (computedRoot !== header.root) return null;
 
-    return { ...header, hash: computeEntryHash(receipt.payload), decision };
+    return { ...header, hash: computeEntryHash(receipt.payload), decision, isSiteOnly };
   }
 
   /** Returns null unless the value is a `ChainHead` that its site has signed. */

@@ -28,10 +28,10 @@ export interface Slot {
 /** The value that marks a slot as free. */
 const FREE_MARKER = '';
 /**
- * The number of slots that are freed at the same time. The node flushes concurrent writes to its disk together, so a
+ * The number of slots that are written at the same time. The node flushes concurrent writes to its disk together, so a
  * larger number would delay the ledger's more urgent writes to the same node.
  */
-const MAX_CONCURRENT_WRITES = 8;
+export const MAX_CONCURRENT_WRITES = 8;
 /** How long a write waits for the requested number of nodes to store it. */
 const REPLICATION_TIMEOUT_MS = 2_000;
 const HTTP_PRECONDITION_FAILED = 412;

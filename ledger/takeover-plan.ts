@@ -12,7 +12,7 @@ import { ChainStore } from './chain-store.ts';
 import type { ConfigDirectory } from './config-directory.ts';
 import { MAX_WITNESSES, MIN_WITNESSES, type Fence } from './core/schema.ts';
 import { findFence, getQuorumSize, type SiteState } from './core/state.ts';
-import { fetchIdentity, fetchLivePeerIds, NodeClients } from './node-clients.ts';
+import { fetchContacts, fetchIdentity, NodeClients } from './node-clients.ts';
 import type { NodeIdentity, NodeClientsOptions } from './node-clients.ts';
 import { Service } from './service.ts';
 import type { LedgerSigner } from './signer.ts';
@@ -217,10 +217,10 @@ async function checkWitnessesAreLost(
   { site, witnesses }: SiteState,
   { nodes }: TakeoverOptions,
 ): Promise<void> {
-  const liveIdsPerNode = await Promise.all(
-    nodes.urls.map((url) => fetchLivePeerIds(url, nodes.token, nodes.fetch)),
+  const contactsPerNode = await Promise.all(
+    nodes.urls.map((url) => fetchContacts(url, nodes.token, nodes.fetch)),
   );
-  const liveIds = new Set(liveIdsPerNode.flat());
+  const liveIds = new Set(contactsPerNode.flatMap((contacts) => contacts.liveIds));
   const liveCount = witnesses.filter((witness) => liveIds.has(witness)).length;
   if (liveCount < getQuorumSize(witnesses.length)) return;
 

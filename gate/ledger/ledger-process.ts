@@ -67,7 +67,7 @@ const DECISION_FIELDS = {
   /** When the ledger accepted the transfer. */
   accepted_at: z.string(),
   /** `payload` is the JSON text of the signed entry that has decided the transfer. */
-  receipt: z.looseObject({ payload: z.string() }),
+  receipt: z.looseObject({ payload: z.string(), site_only: z.literal(true).optional() }),
 };
 
 /** The result of one transfer, as the process sends it. */
@@ -311,6 +311,7 @@ function toPaymentResult(response: z.infer<typeof TransferResponse>): PaymentRes
     entry: Number(signedEntry['sequence']),
     hash: hash('sha256', receipt.payload).slice(0, SHORT_HASH_LENGTH),
     finalMs: Date.parse(response.accepted_at),
+    ...(receipt.site_only ? { isSiteOnly: true } : {}),
     receipt,
   };
 }

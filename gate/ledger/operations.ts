@@ -59,6 +59,8 @@ const PaymentResultSchema = z.strictObject({
   hash: ShortText.optional(),
   /** When the ledger claims to have accepted the payment (`accepted_at`), in milliseconds since the epoch. */
   finalMs: z.number().optional(),
+  /** Present if the receipt says that no node outside the site has the payment. */
+  isSiteOnly: z.literal(true).optional(),
   /** The name of the process that has sent the result. A payment without a result has none. */
   responder: ShortText.optional(),
 });

@@ -4,7 +4,7 @@
  */
 import { auditLedger, type AuditResult } from '../audit.ts';
 import { ConfigDirectory } from '../config-directory.ts';
-import { parseDeadlineMs, parseDecidingSite, type Entry } from '../core/schema.ts';
+import { parseDeadlineMs, parseDecidingSite, parseTransferName, type Entry } from '../core/schema.ts';
 import { checkReceipts, describeCheckedReceipts, type CheckedReceipt } from '../lost-payments.ts';
 import type { LedgerSigner, ProvenDecision } from '../signer.ts';
 import {
@@ -20,12 +20,16 @@ const AUDIT_PROGRESS_INTERVAL_MS = 5_000;
 
 export function printReceipts(file: string, { dir }: CommonOptions): void {
   const signer = new ConfigDirectory(dir).loadSigner();
-  for (const { decision, site, sequence, time } of readReceiptsOrExit(file, signer)) {
+  for (const { decision, site, sequence, time, isSiteOnly } of readReceiptsOrExit(file, signer)) {
     const { id, from, to, amount, outcome } = decision;
     const payment = `${amount} centavos from ${from} to ${to}`;
     const result = outcome === 'settled' ? `paid ${payment}` : `was rejected (${outcome}): ${payment}`;
     console.log(`valid: ${id} ${result}`);
     console.log(`accepted at ${new Date(time).toISOString()}, and final in entry ${sequence} of ${site}`);
+    if (isSiteOnly)
+      console.log(
+        `on ${site} only: no node outside that site was known to have this outcome, so it may be lost with the site`,
+      );
   }
   console.log(
     `ledger ${signer.genesisHash}; compare this hash with the hash that the operator has published`,
@@ -70,6 +74,8 @@ export function printOutcomes(
 ): void {
   const unresolvedIds = new Set(ids);
   const lastEntryTimeBySite = new Map<string, number>();
+  /** For the site and name of each given id, the ids under which that name has settled. */
+  const settledIdsByName = new Map(ids?.map((id) => [toSiteAndName(id), [] as string[]]));
 
   const printTransfers = ({ site, operations, sequence, time }: Entry): void => {
     lastEntryTimeBySite.set(site, time);
@@ -77,6 +83,9 @@ export function printOutcomes(
 
     for (const operation of operations) {
       if (operation.type !== 'transfer') continue;
+      if (operation.outcome === 'settled')
+        settledIdsByName.get(toSiteAndName(operation.id))?.push(operation.id);
+
       const isRequested = ids === undefined || unresolvedIds.has(operation.id);
       if (!isRequested) continue;
 
@@ -96,7 +105,9 @@ export function printOutcomes(
   for (const id of unresolvedIds) {
     const lastEntryTime = lastEntryTimeBySite.get(parseDecidingSite(id)) ?? 0;
     const hasDeadlinePassed = lastEntryTime > parseDeadlineMs(id);
-    console.log(JSON.stringify({ id, outcome: hasDeadlinePassed ? 'none' : 'unknown' }));
+    const settledIds = settledIdsByName.get(toSiteAndName(id)) ?? [];
+    const nameField = settledIds.length === 0 ? {} : { name_settled_as: settledIds };
+    console.log(JSON.stringify({ id, outcome: hasDeadlinePassed ? 'none' : 'unknown', ...nameField }));
   }
 }
 
@@ -141,6 +152,10 @@ export async function printLostPayments(
   statuses.delete('kept');
   if (statuses.has('unknown')) process.exitCode = EXIT_CODES.usage;
   else if (statuses.size > 0) process.exitCode = EXIT_CODES.violation;
+}
+
+function toSiteAndName(id: string): string {
+  return `${parseDecidingSite(id)}.${parseTransferName(id)}`;
 }
 
 function getVerdict({ violations, outdated: outdatedSites }: AuditResult) {

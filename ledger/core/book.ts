@@ -13,7 +13,7 @@
  * start.
  */
 import { toSiteConfig, Draft, type DraftBase } from './draft.ts';
-import { parseDeadlineMs, sum } from './schema.ts';
+import { parseDeadlineMs, parseTransferName, sum } from './schema.ts';
 import type { Decision, Entry, Genesis, SealedEntry } from './schema.ts';
 import { getOldestRetainedSequence, type Segment, type SiteState } from './state.ts';
 
@@ -66,6 +66,8 @@ export class Book implements DraftBase {
   readonly entries: RetainedEntry[] = [];
   /** Maps transfer ids to their decisions. The map's insertion order is the order of the chain. */
   readonly #decisionLocations = new Map<string, DecisionLocation>();
+  /** Maps the name of each settled transfer to its decision. */
+  readonly #settlementsByName = new Map<string, DecisionLocation>();
   readonly #tracksIds: boolean;
 
   /**
@@ -103,6 +105,24 @@ export class Book implements DraftBase {
   /** Finds where a transfer was decided. Returns undefined if it is undecided, or if the book has forgotten it. */
   findDecisionLocation(id: string): DecisionLocation | undefined {
     return this.#decisionLocations.get(id);
+  }
+
+  /** Finds the decision that applies to an id: its own, or else the settlement of its name under another deadline. */
+  findOutcomeLocation(id: string): DecisionLocation | undefined {
+    return this.findDecisionLocation(id) ?? this.#settlementsByName.get(parseTransferName(id));
+  }
+
+  /** Returns the retained entry with this sequence number, or undefined if the book does not have that entry. */
+  findEntry(sequence: number): RetainedEntry | undefined {
+    return this.entries[sequence - getOldestRetainedSequence(this.state)];
+  }
+
+  /**
+   * Returns whether the site may still decide a transfer with this id. A settled name rules out all ids with that name.
+   * That is no rule for readers of a chain, because stored chains may have settled one name several times.
+   */
+  isOpenId(id: string): boolean {
+    return !this.isTransferIdUsed(id) && !this.#settlementsByName.has(parseTransferName(id));
   }
 
   /**
@@ -176,7 +196,12 @@ export class Book implements DraftBase {
     const entry = { sequence, hash, time, sealed };
     this.entries.push(entry);
     for (const [index, operation] of operations.entries()) {
-      if (operation.type === 'transfer') this.#decisionLocations.set(operation.id, { entry, index });
+      if (operation.type !== 'transfer') continue;
+
+      const location = { entry, index };
+      this.#decisionLocations.set(operation.id, location);
+      if (operation.outcome === 'settled')
+        this.#settlementsByName.set(parseTransferName(operation.id), location);
     }
   }
 
@@ -197,10 +222,14 @@ export class Book implements DraftBase {
 
     const oldestSequence = getOldestRetainedSequence(this.state);
     this.entries.splice(0, oldestSequence - previousOldestSequence);
-    for (const [id, { entry }] of this.#decisionLocations) {
+    for (const [id, location] of this.#decisionLocations) {
+      const { entry } = location;
       // mutation point: ledger-checkpoint
       if (entry.sequence >= oldestSequence) break;
       this.#decisionLocations.delete(id);
+
+      const name = parseTransferName(id);
+      if (this.#settlementsByName.get(name) === location) this.#settlementsByName.delete(name);
     }
   }
 }

@@ -11,7 +11,7 @@
 import assert from 'node:assert/strict';
 import type { Book } from './book.ts';
 import { Draft } from './draft.ts';
-import { sum } from './schema.ts';
+import { parseTransferName, sum } from './schema.ts';
 import type { Operation, Outcome, Transfer } from './schema.ts';
 import { findFence, getChannel, MAX_OPEN_REQUESTS, listGrantsInTransit } from './state.ts';
 
@@ -30,7 +30,7 @@ export interface ProposalContext {
   readonly peers: readonly Book[];
   /** The books of the peers that currently respond to requests. A peer that is fenced off is never among them. */
   readonly reachablePeers: readonly Book[];
-  /** The transfers to decide, oldest first. None of their ids has been used in the chain. */
+  /** The transfers to decide, oldest first. The chain has used none of their ids, and settled none of their names. */
   readonly pendingTransfers: Iterable<PendingTransfer>;
   /** The time of the entry, in ms since the epoch. */
   readonly entryTimeMs: number;
@@ -109,11 +109,16 @@ function addTransfers(builder: DraftBuilder, context: ProposalContext): Readonly
   // A book that has reached its memory limit accepts no more transfers for now.
   if (context.book.isFull(context.entryTimeMs)) return accountsNeedingFunds;
 
+  const settledNames = new Set<string>();
   for (const pendingTransfer of context.pendingTransfers) {
     if (builder.usedBytes > MAX_TRANSFER_BYTES) break;
 
     const { transfer } = pendingTransfer;
+    const name = parseTransferName(transfer.id);
+    if (settledNames.has(name)) continue;
+
     const plan = planTransfer(pendingTransfer, builder.draft, context);
+    if (plan === 'settled') settledNames.add(name);
     const isOutcome = typeof plan === 'string';
     if (isOutcome) {
       builder.addUnlessFull({ type: 'transfer', ...transfer, outcome: plan });

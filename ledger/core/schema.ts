@@ -159,7 +159,7 @@ export type SignedOrder = z.infer<typeof SignedOrder>;
  *
  * The id names the site that decides the transfer, because otherwise both sides of a network partition could settle it.
  * The id also contains a deadline, in seconds since the epoch, because otherwise the site would have to remember the id
- * for ever.
+ * for ever. A site settles a name only once while it remembers the name, whatever the deadline.
  */
 export const Transfer = z.strictObject({
   id: z
@@ -270,13 +270,19 @@ export function parseDeadlineMs(id: string): number {
   return 1_000 * Number(deadlineSeconds);
 }
 
+/** Returns the name in a transfer's id. Two ids with the same site and name stand for the same payment. */
+export function parseTransferName(id: string): string {
+  return id.slice(id.lastIndexOf('.') + 1);
+}
+
 /** Parses the header of an entry that has been verified. */
 export function parseEntryHeader({ header }: SealedEntry): EntryHeader {
   return JSON.parse(header) as EntryHeader;
 }
 
-export function isSameTransfer(a: Transfer, b: Transfer): boolean {
-  return a.id === b.id && a.from === b.from && a.to === b.to && a.amount === b.amount;
+/** Returns whether two transfers move the same amount between the same accounts, whatever their ids. */
+export function hasSameContent(a: Transfer, b: Transfer): boolean {
+  return a.from === b.from && a.to === b.to && a.amount === b.amount;
 }
 
 /** Returns whether the entry contains a `recover` order. An order is always the only operation of its entry. */

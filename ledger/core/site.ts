@@ -223,6 +223,11 @@ export class Site {
     return this.#pendingTransfers.size;
   }
 
+  /** Whether a `publish` effect is in progress. */
+  get isPublishing(): boolean {
+    return this.#isPublishing;
+  }
+
   /**
    * Whether this process belongs to a site that the operator has declared lost. A successor that is still loading the
    * lost site's entries does not, because it lacks that site's key.
@@ -554,7 +559,7 @@ export class Site {
       book.state.channels.map((channel) => [channel.peer, channel.credited + channel.requests.length]),
     );
     for (const transfer of transfers) {
-      const isNewId = !this.#pendingTransfers.has(transfer.id) && !book.isTransferIdUsed(transfer.id);
+      const isNewId = !this.#pendingTransfers.has(transfer.id) && book.isOpenId(transfer.id);
       if (isNewId) this.#pendingTransfers.set(transfer.id, { transfer, requestCountsAtArrival });
     }
   }
@@ -600,7 +605,6 @@ export class Site {
 
   #handleOwnEntry(entry: Entry): void {
     for (const operation of entry.operations) {
-      if (operation.type === 'transfer') this.#pendingTransfers.delete(operation.id);
       // A credit shows that the peer has responded to a request.
       if (operation.type === 'credit') this.#readsWithoutResponse.delete(operation.peer);
     }
@@ -649,6 +653,11 @@ export class Site {
     if (hasAddedUnknownSite) this.#addMissingBooks(book.state);
     if (book !== this.book) return;
 
+    // A transfer stops waiting if it is decided, if its name has settled, or if its id is too old to be remembered.
+    for (const id of this.#pendingTransfers.keys()) {
+      if (!book.isOpenId(id)) this.#pendingTransfers.delete(id);
+    }
+
     this.#isLastWriter = this.proposer.isChosen;
     this.#workPendingSince = Infinity;
     this.proposer.handleChainAdvanced(book.state.head.hash);
@@ -656,14 +665,8 @@ export class Site {
     // A recovery gets a checkpoint at once. The nodes may still receive entries and checkpoints of the lost site, and
     // the checkpoint of the new epoch brings any process that has followed those back to the valid branch.
     const needsCheckpoint = book.isAtCheckpoint || entry === null || isRecoveryEntry(entry);
-    if (!needsCheckpoint) return;
-
-    // A transfer can no longer be decided if its id now counts as used. That happens if a loaded checkpoint has skipped
-    // the entry that decided it, or if the id has become too old for the book to remember.
-    for (const id of this.#pendingTransfers.keys()) {
-      if (book.isTransferIdUsed(id)) this.#pendingTransfers.delete(id);
-    }
-    this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.segments });
+    if (needsCheckpoint)
+      this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.segments });
   }
 
   /**
@@ -700,7 +703,7 @@ export class Site {
     }
     if (proposer.proposal !== null) return;
 
-    // `getEntryTime` returns null if the last entry is dated in the future, which release 2.0 could cause. A recovery
+    // `getEntryTime` returns null if the last entry is dated in the future, as after wrong clocks. A recovery
     // must work even then, so it uses the agreed time.
     let entryTime = this.getEntryTime(now);
     if (entryTime === null && isRecovering) entryTime = this.getAgreedTime(now);
@@ -898,6 +901,11 @@ export class Site {
 /** Returns the name of a witness's register. Each recovery of a site begins a new epoch, with new registers. */
 export function formatRegisterName(epoch: number, witness: string): string {
   return `${epoch}/${witness}`;
+}
+
+/** Returns the peer id of the witness that has this register. */
+export function parseRegisterWitness(registerName: string): string {
+  return registerName.slice(registerName.indexOf('/') + 1);
 }
 
 function parseRegisterEpoch(registerName: string): number {

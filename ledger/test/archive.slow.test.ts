@@ -14,6 +14,7 @@ import { checkCommand, needs } from '../../chaos/test/support/requirements.ts';
 
 const CHECKOUT = join(import.meta.dirname, '..', '..');
 const RELEASE_2_0 = 'c665919b';
+const RELEASE_3_0 = 'f3e39fca';
 const WAIT_MS = 30_000;
 const TEST_MS = 180_000;
 /** A site forgets an entry only after its deadline, so the deadlines are short. */
@@ -140,48 +141,99 @@ it(
   TEST_MS,
 );
 
-needs(checkCommand('the history of the repository', `git cat-file -e ${RELEASE_2_0}`)).it(
-  'upgrades a ledger of release 2.0, one site after the other',
-  async () => {
-    const installation = newDirectory();
-    const tarball = execFileSync('git', ['archive', RELEASE_2_0, 'ledger', 'client', 'package.json'], {
-      cwd: CHECKOUT,
-      maxBuffer: Infinity,
-    });
-    execFileSync('tar', ['-x'], { cwd: installation, input: tarball });
-    symlinkSync(join(CHECKOUT, 'node_modules'), join(installation, 'node_modules'), 'junction');
-    await startLedger(join(installation, 'ledger/main.ts'));
-    const [north, north2, south, south2] = ['north-1', 'north-2', 'south-1', 'south-2'].map(getProcess) as [
-      LedgerProcess,
-      LedgerProcess,
-      LedgerProcess,
-      LedgerProcess,
-    ];
-    await payUntilRemoved(north, 3);
-    await pay(south, 4);
-    const transfer = createTransfer(north, WAIT_MS);
-    const [before] = await north.pay([transfer], WAIT_MS);
-    settledCount += 1;
+needs(checkCommand('the history of the repository', `git cat-file -e ${RELEASE_2_0}`)).describe(
+  'an upgrade',
+  () => {
+    it(
+      'replaces the processes of 3.0 one at a time, while each of them settles payments',
+      async () => {
+        const installation = installRelease(RELEASE_3_0);
+        await startLedger(join(installation, 'ledger/main.ts'));
+        const north = getProcess('north-1');
+        await payUntilRemoved(north, 3);
 
-    for (const folder of ['ledger', 'client', 'node/errors.ts', 'node/system'])
-      cpSync(join(CHECKOUT, folder), join(installation, folder), { recursive: true });
-    await north2.kill();
-    await restart(north);
-    await restart(north2);
-    expect(await north.pay([transfer], WAIT_MS)).toEqual([before]);
-    await pay(north, 4);
-    await pay(south, 4);
-    await south2.kill();
-    await restart(south);
+        // Release 3.0 settles a name once for each deadline.
+        const transfer = createTransfer(north, WAIT_MS);
+        const withDeadline = (leftMs: number) => ({
+          ...transfer,
+          id: transfer.id.replace(/\d{10}/, String(Math.ceil((Date.now() + leftMs) / 1_000))),
+        });
+        const before = await north.pay([transfer, withDeadline(40_000)], WAIT_MS);
+        expect(before).toMatchObject([{ outcome: 'settled' }, { outcome: 'settled' }]);
+        settledCount += 2;
 
-    await payUntilRemoved(south, 9);
-    const moreThanItsShare = { ...createTransfer(south, WAIT_MS), amount: 900_000 };
-    expect(await south.pay([moreThanItsShare], WAIT_MS)).toMatchObject([{ outcome: 'settled' }]);
-    settledCount += 1;
-    await expectSoundAudit();
+        installPresentCode(installation);
+        for (const upgraded of ledger.processes) {
+          await restart(upgraded);
+          for (const any of ledger.processes) await pay(any, 1);
+        }
+
+        expect(await north.pay([transfer, withDeadline(55_000)], WAIT_MS)).toEqual(before);
+        expect((await ledger.runCommand(['receipt', '-'], JSON.stringify(before[0]))).exitCode).toBe(0);
+        await expectExchangeAndSoundAudit();
+      },
+      TEST_MS,
+    );
+
+    it(
+      'opens the entries, checkpoints and archives of 2.0',
+      async () => {
+        const installation = installRelease(RELEASE_2_0);
+        await startLedger(join(installation, 'ledger/main.ts'));
+        const north = getProcess('north-1');
+        const payOnce = async (transfer = createTransfer(north)): Promise<string> => {
+          const response = await north.sendRequest(`/transfers?wait_ms=${WAIT_MS}`, transfer, WAIT_MS);
+          expect(response).toContain('"outcome":"settled"');
+          settledCount += 1;
+          return response;
+        };
+        await until(async () => {
+          await payOnce();
+          return (
+            !(await listLattice()).some(({ key }) => key.endsWith('/entry/000000000001')) && settledCount > 18
+          );
+        });
+        const transfer = createTransfer(north, WAIT_MS);
+        const { receipt } = JSON.parse(await payOnce(transfer)) as { receipt: object };
+
+        await Promise.all(ledger.processes.map((one) => one.kill()));
+        installPresentCode(installation);
+        await Promise.all(ledger.processes.map(restart));
+
+        expect(await north.pay([transfer], WAIT_MS)).toMatchObject([{ outcome: 'settled', receipt }]);
+        await pay(north, 4);
+        await expectExchangeAndSoundAudit();
+      },
+      TEST_MS,
+    );
   },
-  TEST_MS,
 );
+
+/** @returns a directory with the code of that commit */
+function installRelease(commit: string): string {
+  const installation = newDirectory();
+  const tarball = execFileSync('git', ['archive', commit, 'ledger', 'client', 'node', 'package.json'], {
+    cwd: CHECKOUT,
+    maxBuffer: Infinity,
+  });
+  execFileSync('tar', ['-x'], { cwd: installation, input: tarball });
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(installation, 'node_modules'), 'junction');
+  return installation;
+}
+
+/** Running processes keep the code that they have loaded. */
+function installPresentCode(installation: string): void {
+  for (const folder of ['ledger', 'client', 'node/errors.ts', 'node/system'])
+    cpSync(join(CHECKOUT, folder), join(installation, folder), { recursive: true });
+}
+
+async function expectExchangeAndSoundAudit(): Promise<void> {
+  const south = getProcess('south-1');
+  const moreThanItsShare = { ...createTransfer(south, WAIT_MS), amount: 900_000 };
+  expect(await south.pay([moreThanItsShare], WAIT_MS)).toMatchObject([{ outcome: 'settled' }]);
+  settledCount += 1;
+  await expectSoundAudit();
+}
 
 /** An entry with one payment counts as 21 operations, so every third entry has a checkpoint. */
 async function startLedger(program?: string): Promise<void> {
@@ -253,7 +305,7 @@ async function expectSoundAudit(): Promise<string> {
 }
 
 async function fillNodes(): Promise<void> {
-  const client = new LatticeClient({ endpoints: getUrl(0), callMs: 2_000 });
+  const client = new LatticeClient({ token: cluster.apiToken ?? '', endpoints: getUrl(0), callMs: 2_000 });
   let written = 0;
   for (const batchSize of [200, 10, 1]) {
     for (let isFull = false; !isFull && written < STATE_BYTES_MAX / 100;) {
@@ -269,7 +321,9 @@ async function fillNodes(): Promise<void> {
 
 async function listLattice() {
   const found = [];
-  for await (const one of new LatticeClient({ endpoints: getUrl(4) }).list({ prefix: 'ledger/' }))
+  for await (const one of new LatticeClient({ token: cluster.apiToken ?? '', endpoints: getUrl(4) }).list({
+    prefix: 'ledger/',
+  }))
     found.push(one);
   return found;
 }

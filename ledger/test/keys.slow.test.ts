@@ -21,7 +21,7 @@ let client: LatticeClient;
 beforeAll(async () => {
   const main = process.env['BUILT_NODE'] ?? '';
   cluster = await openCluster('processes', { nodes: 1, runId: `ledger-keys-${process.pid}`, main });
-  client = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
+  client = new LatticeClient({ token: cluster.apiToken ?? '', endpoints: cluster.nodes[0]?.url ?? '' });
 }, 120_000);
 
 afterAll(() => cluster.close());
@@ -97,7 +97,10 @@ describe('a foreign value in the keys of a site', () => {
     const { chains, book, beginning, append, keepCheckpoint } = createSite();
     const entries = await append(3);
     await chains.publishArchived(entries, 1);
-    const reader = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
+    const reader = new LatticeClient({
+      token: cluster.apiToken ?? '',
+      endpoints: cluster.nodes[0]?.url ?? '',
+    });
 
     const page = await chains.readPage(reader, 'north', 1);
     expect(page.entries.map(({ hash }) => hash)).toEqual(entries.map(({ hash }) => hash));
@@ -114,7 +117,10 @@ describe('a foreign value in the keys of a site', () => {
     const { chains, append } = createSite();
     await append(1);
     addSiblingsToResponses(json);
-    const reader = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
+    const reader = new LatticeClient({
+      token: cluster.apiToken ?? '',
+      endpoints: cluster.nodes[0]?.url ?? '',
+    });
 
     await expect(chains.readPage(reader, 'north', 1)).rejects.toBeInstanceOf(LatticeError);
   });
@@ -143,7 +149,11 @@ function createSite() {
     sites: [{ name: 'north', public_key: key, witnesses: ['a', 'b', 'c'] }],
     accounts: Array.from({ length: 3_000 }, (_, i) => ({ name: `a${i}`, shares: [1_000] })),
   });
-  const chains = new ChainStore(keys, new NodeClients({ urls: [cluster.nodes[0]?.url ?? ''] }), 'north');
+  const chains = new ChainStore(
+    keys,
+    new NodeClients({ token: cluster.apiToken ?? '', urls: [cluster.nodes[0]?.url ?? ''] }),
+    'north',
+  );
   const [beginning] = createInitialSnapshots(keys.genesis, keys.genesisHash) as [BookSnapshot];
   const book = new Book(keys.genesis, beginning, true);
 
@@ -170,7 +180,7 @@ function createSite() {
     const payload = JSON.stringify(book.snapshot);
     const signed = { payload, signature: keys.sign('checkpoint', payload, privateKey) };
     // The number of witnesses decides the number of copies.
-    return chains.ensureCheckpointStored({ ...book.state, witnesses: ['a'] }, signed, true);
+    return chains.ensureCheckpointStored({ ...book.state, witnesses: ['a'] }, signed, true, async () => {});
   };
   const prefix = `ledger/north/${keys.genesisHash.slice(0, 16)}/`;
   return { chains, book, beginning, append, keepCheckpoint, prefix };

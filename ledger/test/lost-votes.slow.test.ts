@@ -84,5 +84,5 @@ function getNode(number: number): RealCluster['nodes'][number] {
 }
 
 function createClient(number: number): LatticeClient {
-  return new LatticeClient({ endpoints: getNode(number).url });
+  return new LatticeClient({ token: cluster.apiToken ?? '', endpoints: getNode(number).url });
 }

@@ -33,7 +33,7 @@ let ids = 0;
 beforeAll(async () => {
   const main = process.env['BUILT_NODE'] ?? '';
   cluster = await openCluster('processes', { nodes: 5, runId: `ledger-test-${process.pid}`, main });
-  lattice = new LatticeClient({ endpoints: urlOf(4) });
+  lattice = new LatticeClient({ token: cluster.apiToken ?? '', endpoints: urlOf(4) });
   // An entry with one operation counts as 21, so every third has a checkpoint.
   ledger = await Ledger.start({
     cluster,

@@ -27,7 +27,7 @@ import {
   SURVIVING_NODES,
   waitForStatus,
 } from './support/two-sites.ts';
-import { runInVirtualTime, sleep, waitFor } from './support/virtual-time.ts';
+import { itInVirtualTime, sleep, waitFor } from './support/virtual-time.ts';
 
 /** Recognises the first write of each step of a takeover into epoch 1. */
 const TAKEOVER_STEPS = {
@@ -739,10 +739,6 @@ describe('a site that has been taken over', () => {
     expect(await successor.pay(1)).toBe('settled');
   });
 });
-
-function itInVirtualTime(title: string, test: () => Promise<void>): void {
-  it(title, () => runInVirtualTime(test));
-}
 
 /**
  * Starts both sites, and cuts the north off. Only the shared witness has voted for a payment of 77 centavos to caio.

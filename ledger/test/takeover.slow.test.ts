@@ -114,7 +114,7 @@ it(
     await Promise.all(['north-1', 'north-2', 'south-1', 'south-2'].map((name) => getProcess(name).kill()));
 
     // Removing the published entry leaves the nodes as if the site had died between the vote and the publication.
-    const client = new LatticeClient({ endpoints: getUrl(4) });
+    const client = new LatticeClient({ token: cluster.apiToken ?? '', endpoints: getUrl(4) });
     let removedCount = 0;
     for await (const key of client.keys({ prefix: 'ledger/north/' })) {
       if (!key.includes('/ring/000002/')) continue;
@@ -211,7 +211,7 @@ async function pay(processName: string, count: number, amount = 1): Promise<void
 }
 
 async function listKeysOfNorth(nodeIndex: number) {
-  const client = new LatticeClient({ endpoints: getUrl(nodeIndex) });
+  const client = new LatticeClient({ token: cluster.apiToken ?? '', endpoints: getUrl(nodeIndex) });
   const items = [];
   for await (const item of client.list({ prefix: 'ledger/north/' })) items.push(item);
   return items;

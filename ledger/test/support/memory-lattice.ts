@@ -26,10 +26,13 @@ interface RequestBody {
 }
 
 export class MemoryLattice {
+  /** These nodes respond, but store no further write. */
+  fullNodes: readonly string[] = [];
   /** For each node, the current records of each key, newest first. */
   readonly #stores = new Map<string, Map<string, readonly StoredRecord[]>>();
   #groups: readonly (readonly string[])[];
   #unreplicatedKeys: RegExp | null = null;
+  #isLagging = false;
   #writeCount = 0;
 
   constructor(nodes: readonly string[]) {
@@ -40,6 +43,8 @@ export class MemoryLattice {
   /** Connects the nodes within each group, and cuts all other links. A node that is in no group is down. */
   partition(...groups: readonly (readonly string[])[]): void {
     this.#groups = groups;
+    if (this.#isLagging) return;
+
     for (const [node, store] of this.#stores) {
       for (const key of store.keys()) this.#replicate(node, key);
     }
@@ -47,6 +52,15 @@ export class MemoryLattice {
 
   heal(): void {
     this.partition([...this.#stores.keys()]);
+  }
+
+  /**
+   * While replication lags, a write reaches only as many nodes as it demands, in the order of their group, and a heal
+   * exchanges nothing. That is the least that real nodes promise.
+   */
+  setLagging(isLagging: boolean): void {
+    this.#isLagging = isLagging;
+    this.partition(...this.#groups);
   }
 
   /** Keeps the matching keys from reaching other nodes, as if their replication were lagging. */
@@ -79,8 +93,10 @@ export class MemoryLattice {
     const route = url.pathname.split('/').at(-1);
     if (route === 'identity') return createResponse({ peer_id: node, time: Date.now() });
     if (route === 'status') {
-      const link = { state: 'alive' };
-      const peers = connectedNodes.map((peer) => ({ peer_id: peer, p2p: link, http: link }));
+      const peers = [...this.#stores.keys()].map((peer) => {
+        const link = { state: connectedNodes.includes(peer) ? 'alive' : 'dead' };
+        return { peer_id: peer, p2p: link, http: link };
+      });
       return createResponse({ peer_id: node, peers });
     }
 
@@ -121,27 +137,30 @@ export class MemoryLattice {
     if (hasWrongVersion || (mustNotExist && current !== null))
       return createProblemResponse('precondition-failed', 412);
 
-    const version = this.#write(node, key, value);
-    const hasEnoughCopies = this.#getConnectedNodes(node).length >= minCopies;
+    if (this.fullNodes.includes(node)) return createProblemResponse('full', 400);
+
+    const version = this.#write(node, key, value, minCopies);
+    const hasEnoughCopies = this.#listStoringNodes(node).length >= minCopies;
     return hasEnoughCopies ? createResponse({ version }) : createProblemResponse('too-few-copies', 400);
   }
 
   /** Returns the version of the new record. */
-  #write(node: string, key: string, value: Json): string {
+  #write(node: string, key: string, value: Json, minCopies = 1): string {
     const oldRecords = this.#getRecords(node, key);
     const replacedVersions = new Set(oldRecords.flatMap((old) => [old.version, ...old.replacedVersions]));
     this.#writeCount += 1;
     const version = String(this.#writeCount);
 
     this.#stores.get(node)?.set(key, [{ value, author: node, version, replacedVersions }]);
-    this.#replicate(node, key);
+    this.#replicate(node, key, this.#isLagging ? minCopies : Infinity);
     return version;
   }
 
-  #replicate(sourceNode: string, key: string): void {
+  #replicate(sourceNode: string, key: string, maxCopies = Infinity): void {
     if (this.#unreplicatedKeys?.test(key)) return;
 
-    for (const node of this.#getConnectedNodes(sourceNode)) {
+    const otherNodes = this.#listStoringNodes(sourceNode).filter((node) => node !== sourceNode);
+    for (const node of [sourceNode, ...otherNodes].slice(0, maxCopies)) {
       const records = [...new Set([...this.#getRecords(node, key), ...this.#getRecords(sourceNode, key)])];
       const currentRecords = records.filter(
         ({ version }) => !records.some((other) => other.replacedVersions.has(version)),
@@ -169,6 +188,10 @@ export class MemoryLattice {
 
   #getRecords(node: string, key: string): readonly StoredRecord[] {
     return this.#stores.get(node)?.get(key) ?? [];
+  }
+
+  #listStoringNodes(sourceNode: string): readonly string[] {
+    return this.#getConnectedNodes(sourceNode).filter((node) => !this.fullNodes.includes(node));
   }
 
   #getConnectedNodes(node: string): readonly string[] {

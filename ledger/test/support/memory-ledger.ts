@@ -22,7 +22,7 @@ import type { SiteState } from '../../core/state.ts';
 import { NodeClients } from '../../node-clients.ts';
 import { createLedgerServer } from '../../server.ts';
 import { Service } from '../../service.ts';
-import { derivePublicKey, LedgerSigner } from '../../signer.ts';
+import { derivePublicKey, LedgerSigner, type Receipt } from '../../signer.ts';
 import { SiteClient } from '../../site-client.ts';
 import { planTakeover, type TakeoverOptions } from '../../takeover-plan.ts';
 import { Takeover } from '../../takeover.ts';
@@ -35,6 +35,15 @@ export interface Write {
   readonly key: string;
   /** Whether the write is a witness's vote for an entry. */
   readonly isVote: boolean;
+}
+
+/** The result of a transfer or of a batch, or an error with its `title`. */
+export interface ApiResponse extends Partial<Transfer> {
+  readonly outcome?: string;
+  readonly title?: string;
+  readonly site_only?: boolean;
+  readonly receipt?: Receipt;
+  readonly transfers?: readonly ApiResponse[];
 }
 
 interface ProcessOptions {
@@ -231,14 +240,17 @@ export class LedgerProcess {
 
   /** Works like `pay`, but with an id that the caller has chosen. */
   async sendTransfer(transfer: Transfer): Promise<string> {
-    const response = await this.#sendToServer(new URL('/transfers?wait_ms=15000', this.client.url), {
-      method: 'POST',
-      headers: { Authorization: `Bearer ${TOKEN}`, 'Content-Type': 'application/json' },
-      body: JSON.stringify(transfer),
-    });
+    const body = await this.request('/transfers?wait_ms=15000', transfer);
+    return body.outcome ?? body.title ?? '';
+  }
 
-    const body = (await response.json()) as { readonly outcome: string } | { readonly title: string };
-    return 'outcome' in body ? body.outcome : body.title;
+  /** Sends a POST request to the process's API if there is a body, and otherwise a GET request. */
+  async request(path: string, body?: object): Promise<ApiResponse> {
+    const response = await this.#sendToServer(new URL(path, this.client.url), {
+      headers: { Authorization: `Bearer ${TOKEN}`, 'Content-Type': 'application/json' },
+      ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
+    });
+    return (await response.json()) as ApiResponse;
   }
 
   async #sendToNode(url: URL, init: RequestInit = {}): Promise<Response> {

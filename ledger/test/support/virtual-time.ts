@@ -49,6 +49,10 @@ export async function runInVirtualTime(test: () => Promise<void>): Promise<void>
   if (result.status === 'rejected') throw result.reason;
 }
 
+export function itInVirtualTime(title: string, test: () => Promise<void>): void {
+  it(title, () => runInVirtualTime(test));
+}
+
 /** Resolves with the value after this much virtual time. */
 export function sleep<T>(durationMs: number, value?: T): Promise<T | undefined> {
   return new Promise((resolve) => setTimeout(() => resolve(value), durationMs));
