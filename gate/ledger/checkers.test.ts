@@ -9,7 +9,7 @@ import { LEDGER_CHECKERS } from './checkers.ts';
 import { createLedgerLayout } from './layout.ts';
 import { toCallOutcome, formatTransferId, LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import type { Payment } from './operations.ts';
-import { createTakeoverChecker } from './takeover-checker.ts';
+import { createTakeoverChecker, type DrillExpectation } from './takeover-checker.ts';
 
 type Line = Op | Payment;
 
@@ -218,7 +218,7 @@ describe('a takeover of the north', () => {
     ...LEDGER_EVENTS.drill.createOp(value),
     time,
   });
-  const lost = payment(24_100, 'north', { amount: 7, responder: 'north-1' });
+  const lost = payment(24_100, 'north', { amount: 7, responder: 'north-1', isSiteOnly: true });
   const resumed = payment(26_000, 'north', { entry: 24_100, hash: 'new', responder: 'north-3' });
 
   interface Drill {
@@ -228,10 +228,11 @@ describe('a takeover of the north', () => {
     readonly newestKnownEntry?: number;
     readonly lostAt?: number;
     readonly later?: readonly Op[];
+    readonly expectation?: DrillExpectation;
   }
   const evaluate = (drill: Drill = {}): readonly string[] => {
     const { abandoned = [lost], listed = abandoned, paidAfter = [resumed], later: laterOps = [] } = drill;
-    const { newestKnownEntry = 23_000, lostAt = 24_000 } = drill;
+    const { newestKnownEntry = 23_000, lostAt = 24_000, expectation = 'losses' } = drill;
     const events = [
       record(lostAt, { step: 'lost', site: 'north' }),
       ...abandoned,
@@ -246,6 +247,7 @@ describe('a takeover of the north', () => {
     return verdicts({
       paid: [...PAID, ...paidAfter],
       drill: [recovery, ...events],
+      expectation,
       extra: [...laterOps, list],
     });
   };
@@ -254,6 +256,11 @@ describe('a takeover of the north', () => {
 
   it('passes if exactly the missing payments are listed', () => {
     expect(evaluate({ later: [returned, stopAt(28_000)] })).toEqual([]);
+  });
+
+  it('passes without a lost payment only if the site was connected', () => {
+    expect(evaluate({ abandoned: [], expectation: 'no-losses' })).toEqual([]);
+    expect(evaluate({ abandoned: [] })).toEqual(['takeover unknown']);
   });
 
   it('passes if a lost id settles again at the new site, and is not listed', () => {
@@ -268,12 +275,17 @@ describe('a takeover of the north', () => {
   });
 
   it.each<[string, string, Drill]>([
+    ['a lost payment without the mark', 'money-kept', { abandoned: [{ ...lost, isSiteOnly: undefined }] }],
+    ['a marked loss at a connected site', 'takeover', { expectation: 'no-losses' }],
     ['a lost payment that is not listed', 'money-kept', { listed: [] }],
     ['a kept payment that is listed', 'money-kept', { listed: [lost, FIRST] }],
     [
       'a rejected payment that the new site has settled, and that is not listed',
       'money-kept',
-      { abandoned: [lost, { ...resumed, outcome: 'no-funds', responder: 'north-1' }], listed: [lost] },
+      {
+        abandoned: [lost, { ...resumed, outcome: 'no-funds', responder: 'north-1', isSiteOnly: true }],
+        listed: [lost],
+      },
     ],
     ['a payment that is listed twice', 'money-kept', { listed: [lost, lost] }],
     ['an abandoned entry that the south had read', 'money-kept', { newestKnownEntry: 24_100 }],
@@ -305,6 +317,7 @@ function balances(
 interface HistoryOptions {
   /** The lines of a site-loss drill, which follow the payments in `PAID`. */
   readonly drill?: readonly Line[];
+  readonly expectation?: DrillExpectation;
   readonly paid?: readonly Payment[];
   /** Payments that are on record and in the last balances, but that no client of the test has sent. */
   readonly outside?: readonly Payment[];
@@ -323,6 +336,7 @@ function verdicts({
   outside = [],
   isAudited = true,
   drill,
+  expectation = 'any',
 }: HistoryOptions = {}) {
   const recorded = [...paid, ...outside];
   const issued = Object.entries({ ana: 1_000, bia: 0, caio: 0 });
@@ -370,7 +384,7 @@ function verdicts({
     ...(isAudited ? [{ ...LEDGER_EVENTS.audit.createOp({ problem: null }), time: 30_000 }] : []),
     ...extra,
   ];
-  const checkers = new CheckerSet([...LEDGER_CHECKERS, createTakeoverChecker(drill !== undefined)], NODES);
+  const checkers = new CheckerSet([...LEDGER_CHECKERS, createTakeoverChecker(expectation)], NODES);
   for (const op of lines.flatMap((one) => ('process' in one ? one : opsOfPayment(one)))) checkers.add(op);
   return checkers
     .evaluate()
@@ -384,6 +398,7 @@ function opsOfPayment({
   entry,
   hash,
   finalMs,
+  isSiteOnly,
   responder,
   ...input
 }: Payment): readonly Op[] {
@@ -392,7 +407,7 @@ function opsOfPayment({
     f: PAY_CALL.f,
     node: '',
     input,
-    output: { outcome, entry, hash, finalMs, responder },
+    output: { outcome, entry, hash, finalMs, isSiteOnly, responder },
     invokedAt,
     endedAt,
   };

@@ -33,6 +33,9 @@ export const DRILL_ACTIONS = {
   /** The first step of any kind begins the drill, which backs up the site's archive. This step does nothing else. */
   'lose-site': { fields: {}, perform: async () => undefined },
 
+  /** The site's processes then die a moment after the next fault, which must cut the site off. */
+  'destroy-site-with-links': { fields: {}, perform: async (drill) => drill.destroySiteWithItsLinks() },
+
   'destroy-site': { fields: {}, perform: (drill) => drill.destroySite() },
 
   'pay-at-old-site': { fields: {}, perform: async (drill) => drill.keepPayingAtOldSite() },

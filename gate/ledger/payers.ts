@@ -68,6 +68,7 @@ const MIN_STEADY_AMOUNT = 100;
 /** The amount of a steady payment exceeds the minimum by a random value below this number. */
 const STEADY_AMOUNT_RANGE = 20_000;
 const WARM_UP_AMOUNT = 100;
+const SMALL_PAYMENT = { from: HONEST_ACCOUNTS[2], to: HONEST_ACCOUNTS[3], amount: MIN_STEADY_AMOUNT };
 
 // The ledger regularly takes a snapshot of its state, called a checkpoint. It then archives the entries whose deadlines
 // have passed. The next two values are small, so that this happens even in a run of one minute.
@@ -245,10 +246,14 @@ export class Payers {
 
   /** Starts an honest payer who sends each payment to this process first, and retries through the site's gateway. */
   startPayingAt(target: LedgerProcess): void {
-    const content = { from: HONEST_ACCOUNTS[2], to: HONEST_ACCOUNTS[3], amount: MIN_STEADY_AMOUNT };
     this.#clientLoops.startLoop(INTERVALS_MS.steadyPayment, 0, async () => {
-      if (this.gateways.every(canTakePayments)) void this.pay(target.site, content, undefined, target);
+      if (this.gateways.every(canTakePayments)) void this.pay(target.site, SMALL_PAYMENT, undefined, target);
     });
+  }
+
+  /** Sends one honest payment to a site, and does not wait for its result. */
+  sendOnePayment(site: string): void {
+    void this.pay(site, SMALL_PAYMENT);
   }
 
   /**

@@ -3,14 +3,15 @@
  * operator to. The gate and the demo both use it. Their nemesis cuts off or destroys the site's nodes, and this class
  * does what concerns the ledger's processes and their operator.
  *
- * The steps are `Payers.beginDrill`, then either `destroySite` or `keepPayingAtOldSite`, then `takeOver`, and, if the
- * old site was only cut off, `waitForOldSiteToStop` after the heal. ./drill-tracker.ts reads the results from the
- * history.
+ * The steps are `Payers.beginDrill`, then `destroySite`, `destroySiteWithItsLinks` or `keepPayingAtOldSite`, then
+ * `takeOver`, and, if the old site was only cut off, `waitForOldSiteToStop` after the heal. ./drill-tracker.ts reads
+ * the results from the history.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { LimitExceededError, type InferOp, type RunContext } from 'aethel-chaos/plugin';
+import { FAULT_EVENT, LimitExceededError, type InferOp, type RunContext } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
 import { formatReceiptLines, type Gateway, type KeptReceipt } from './gateway.ts';
@@ -24,6 +25,7 @@ interface DrillPayers {
   getGateway(site: string): Gateway;
   stopProcess(target: LedgerProcess, state: 'killed'): Promise<void>;
   startPayingAt(target: LedgerProcess): void;
+  sendOnePayment(site: string): void;
   switchToSuccessors(site: string, successors: readonly [LedgerProcess, LedgerProcess]): void;
   waitFor<T>(
     description: string,
@@ -52,12 +54,18 @@ const FencedHealth = z.object({ status: z.literal('fenced'), reason: z.string() 
 
 /** The steps of the command follow each other within milliseconds, so its output is checked very often. */
 const OUTPUT_POLL_INTERVAL_MS = 10;
+/**
+ * The processes of a connected site outlive its links by this time. That is enough to decide a payment, and less than
+ * the site needs to notice a cut.
+ */
+const TIME_WITHOUT_LINKS_MS = 300;
 
 export class SiteLossDrill {
   readonly site: string;
   readonly #lab: RunContext;
   readonly #payers: DrillPayers;
   readonly #oldProcesses: readonly LedgerProcess[];
+  #destruction: Promise<void> | null = null;
   #isTakenOver = false;
   #lostReceipts: readonly KeptReceipt[] = [];
 
@@ -83,9 +91,22 @@ export class SiteLossDrill {
   }
 
   /** Kills the site's processes, and deletes their directory with the key and the archive. */
-  async destroySite(): Promise<void> {
-    await Promise.all(this.#oldProcesses.map((target) => this.#payers.stopProcess(target, 'killed')));
-    this.#payers.ledger.removeSiteDirectory(this.site);
+  destroySite(): Promise<void> {
+    this.#destruction ??= this.#destroyNow();
+    return this.#destruction;
+  }
+
+  /**
+   * Makes the next fault, which must cut the site off, the beginning of its destruction. This is the worst moment for a
+   * connected site: it decides one more payment, which no longer gets out. `destroySite` then waits for the end.
+   */
+  destroySiteWithItsLinks(): void {
+    this.#lab.history.addListener((op) => {
+      const isCut = FAULT_EVENT.is(op) && op.value.phase === 'complete';
+      if (!isCut || this.#destruction !== null) return;
+
+      this.#destruction = this.#payAndDestroy();
+    });
   }
 
   /** Starts a payer who has not heard of the takeover, and sends each payment to the old site first. */
@@ -192,6 +213,19 @@ export class SiteLossDrill {
     // A payer who has repeated a transfer has several receipts for it.
     this.#lostReceipts = [...new Map(lostReceipts.map((kept) => [kept.transfer.id, kept])).values()];
     return lostPayments;
+  }
+
+  async #payAndDestroy(): Promise<void> {
+    // The caller is a listener of the history, which must have recorded the cut before it records the payment.
+    await sleep(0);
+    this.#payers.sendOnePayment(this.site);
+    await sleep(TIME_WITHOUT_LINKS_MS);
+    await this.#destroyNow();
+  }
+
+  async #destroyNow(): Promise<void> {
+    await Promise.all(this.#oldProcesses.map((target) => this.#payers.stopProcess(target, 'killed')));
+    this.#payers.ledger.removeSiteDirectory(this.site);
   }
 
   /** Returns the number of the lost site's newest entry that any process of another site has read. */

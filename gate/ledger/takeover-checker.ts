@@ -24,12 +24,17 @@ const STOP_LIMIT_MS = 6_000;
 const REPLICATION_LIMIT_MS = 3_000;
 
 /**
- * Creates the checker `takeover`.
+ * What a run must show:
  *
- * @param isDrillRequired Whether the run must contain a drill that loses a payment. This is false for a session of the
- *   demo, whose visitors decide what happens. The checker then gives no result without a drill.
+ * - `losses`: A drill in which the site is cut off first, and loses a payment.
+ * - `no-losses`: A drill in which a connected site is destroyed, and loses nothing.
+ * - `any`: No drill is required, as in a session of the demo, whose visitors decide what happens. The checker then
+ *   gives no result without a drill.
  */
-export function createTakeoverChecker(isDrillRequired: boolean): Checker {
+export type DrillExpectation = 'losses' | 'no-losses' | 'any';
+
+/** Creates the checker `takeover`. */
+export function createTakeoverChecker(expectation: DrillExpectation): Checker {
   return {
     name: 'takeover',
     claim: 'a lost site pays again soon after one command, and the old site stops if it returns',
@@ -39,14 +44,20 @@ export function createTakeoverChecker(isDrillRequired: boolean): Checker {
       const clock = getSharedState(UnstarvedClock);
 
       const evaluate = (): Finding => {
-        const hasLostPayment = payments.abandonedPayments.some(({ outcome }) => outcome === 'settled');
-        const finding = requireCoverage(checkTakeover(drillTracker.result, payments, clock), [
-          hasLostPayment || !isDrillRequired,
-          'the takeover abandoned no settled payment, so the list of lost payments was not tested',
-        ]);
+        const lostPayments = payments.abandonedPayments.filter(({ outcome }) => outcome === 'settled');
+        const forbiddenLosses = (expectation === 'no-losses' ? lostPayments : []).map((payment) =>
+          createPaymentViolation(payment, 'was lost, although its site was connected until its destruction'),
+        );
+        const finding = requireCoverage(
+          checkTakeover(drillTracker.result, payments, clock, forbiddenLosses),
+          [
+            lostPayments.length > 0 || expectation !== 'losses',
+            'the takeover abandoned no settled payment, so the list of lost payments was not tested',
+          ],
+        );
         return clock.annotateFinding(finding);
       };
-      const isApplicable = (): boolean => isDrillRequired || drillTracker.result !== null;
+      const isApplicable = (): boolean => expectation !== 'any' || drillTracker.result !== null;
       return { add: () => undefined, isApplicable, evaluate };
     },
   };
@@ -65,13 +76,29 @@ export function findLossViolations(sources: LossSources): readonly Violation[] {
   const { takeover } = payments;
   if (takeover === null || drill === null) return [];
 
-  const violations = [...findAvoidableLosses(sources, drill), ...findListErrors(payments, drill)];
+  const violations = [
+    ...findUnmarkedLosses(payments),
+    ...findAvoidableLosses(sources, drill),
+    ...findListErrors(payments, drill),
+  ];
   if (takeover.lastKeptEntry >= takeover.newestKnownEntry) return violations;
 
   const what =
     `the takeover kept only ${takeover.lastKeptEntry} entries of ${drill.site}, although another site had read ` +
     `entry ${takeover.newestKnownEntry}`;
   return [...violations, { what, at: takeover.time, node: `ledger-${drill.site}` }];
+}
+
+/** Finds the abandoned decisions whose receipts do not say that they were on the lost site only. */
+function findUnmarkedLosses({ abandonedPayments }: PaymentHistory): readonly Violation[] {
+  return abandonedPayments
+    .filter(({ isSiteOnly }) => isSiteOnly !== true)
+    .map((payment) =>
+      createPaymentViolation(
+        payment,
+        'was abandoned by the takeover, although its receipt does not say that it was on that site only',
+      ),
+    );
 }
 
 /** Finds the abandoned payments that were confirmed long before the site lost contact with the other nodes. */
@@ -140,8 +167,13 @@ function compareLists(
   ];
 }
 
-function checkTakeover(drill: DrillResult | null, payments: PaymentHistory, clock: UnstarvedClock): Finding {
-  const violations = drill === null ? [] : findDelays(drill, payments, clock);
+function checkTakeover(
+  drill: DrillResult | null,
+  payments: PaymentHistory,
+  clock: UnstarvedClock,
+  forbiddenLosses: readonly Violation[],
+): Finding {
+  const violations = drill === null ? [] : [...forbiddenLosses, ...findDelays(drill, payments, clock)];
   const stopNote =
     drill?.oldSiteStop && drill.returnedAt !== null
       ? `; the old site stopped ${Math.round(drill.oldSiteStop.at - drill.returnedAt)} ms after it returned`

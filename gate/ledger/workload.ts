@@ -46,6 +46,13 @@ const FAULT_RECORDING_DELAY_MS = 1_000;
 /** `createEvidence` requires a count of dropped packets. A fault in a ledger process drops none. */
 const NO_DROPPED_PACKETS = { count: 0, bytes: 0 };
 
+/** The claims that turn on the checker `takeover`, each with what the run's drill must show. */
+const DRILL_EXPECTATIONS = [
+  ['takeover', 'losses'],
+  ['lossless-takeover', 'no-losses'],
+  ['optional-takeover', 'any'],
+] as const;
+
 /** The state of the workload while the ledger is running. */
 interface LedgerSession {
   readonly payers: Payers;
@@ -61,15 +68,20 @@ interface LedgerSession {
 export function createLedgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
-    // With `optional-takeover`, a run need not lose a site, and a takeover is checked only if one happens.
-    claims: { ledger: OptInClaim, takeover: OptInClaim, 'optional-takeover': OptInClaim },
+    claims: {
+      ledger: OptInClaim,
+      takeover: OptInClaim,
+      'lossless-takeover': OptInClaim,
+      'optional-takeover': OptInClaim,
+    },
     actions: { ...PROCESS_FAULTS, ...DRILL_ACTIONS },
-    createCheckers: (claims) => [
-      ...('ledger' in claims ? LEDGER_CHECKERS : []),
-      ...('takeover' in claims || 'optional-takeover' in claims
-        ? [createTakeoverChecker('takeover' in claims)]
-        : []),
-    ],
+    createCheckers(claims) {
+      const [, expectation] = DRILL_EXPECTATIONS.find(([claim]) => claim in claims) ?? [];
+      return [
+        ...('ledger' in claims ? LEDGER_CHECKERS : []),
+        ...(expectation === undefined ? [] : [createTakeoverChecker(expectation)]),
+      ];
+    },
     // A lane is a row in the timeline of a run's report. `f` is the name under which the history records a payment.
     lanes: [createOutcomeLane(PAY_CALL.f)],
     summaryPage: PAYMENTS_PAGE,

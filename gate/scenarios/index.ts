@@ -15,7 +15,7 @@ import { ledgerSampleScenario, ledgerFailuresScenario, ledgerRandomScenario } fr
 import { maliciousMemberScenario } from './malicious-member.ts';
 import { randomFaultsScenario } from './random-faults.ts';
 import { createRollingUpgradeScenario } from './rolling-upgrade.ts';
-import { siteLossScenario, siteReturnScenario } from './site-loss.ts';
+import { cutOffSiteLossScenario, siteLossScenario, siteReturnScenario } from './site-loss.ts';
 
 /** The scenarios of the quick gate, which runs unless the user requests the full gate. */
 const QUICK_GATE_NAMES = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
@@ -78,6 +78,7 @@ export const GATE: readonly GateEntry[] = [
 const OPTIONAL_SCENARIOS = [
   ...['dns-gone', 'far-sites', 'ledger-power'].map(readShippedScenario),
   busyMachineScenario,
+  cutOffSiteLossScenario,
   ledgerFailuresScenario,
   ledgerRandomScenario,
   maliciousMemberScenario,

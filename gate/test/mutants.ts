@@ -649,6 +649,13 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'the ledger lists no payment as lost',
     promise: null,
     edits: [{ point: 'ledger-lost-payments', code: () => "return 'kept';" }],
+    scenario: 'site-return',
+    caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger settles a payment that no node outside its site has',
+    promise: null,
+    edits: [{ point: 'ledger-offsite', code: () => "return 'offsite';" }],
     scenario: 'site-loss',
     caughtBy: 'money-kept',
   },
