@@ -19,6 +19,9 @@ export function DrillControls() {
         <CommandButton command={{ do: 'lose-site', how: 'destroyed' }}>
           {drillTexts.destroyButton}
         </CommandButton>
+        <CommandButton command={{ do: 'lose-site', how: 'connected' }}>
+          {drillTexts.destroyConnectedButton}
+        </CommandButton>
         <CommandButton command={{ do: 'lose-site', how: 'isolated' }}>
           {drillTexts.isolateButton}
         </CommandButton>

@@ -48,7 +48,7 @@ export const ENGLISH: PageTexts = {
   limitDescriptions: [
     {
       title: 'A takeover can lose settled payments,',
-      explanation: 'namely those that the lost site had not yet sent to another node.',
+      explanation: 'but only those that the site settled while it was cut off. Their receipts say so.',
     },
     {
       title: 'A solvent payer can be refused during a cut,',
@@ -234,12 +234,13 @@ export const ENGLISH: PageTexts = {
   },
   drillView: {
     destroyButton: 'Destroy the north',
+    destroyConnectedButton: 'Destroy it connected',
     isolateButton: 'Only isolate it',
     takeOverButton: 'Take over',
     returnButton: 'Reconnect the old site',
     explanation:
-      'The north loses its links, and pays on for a moment. Then it is destroyed, or it only seems to be. No ' +
-      'program can tell the difference, so you decide as the operator, and take it over with one command.',
+      'The north is cut off and pays on. Then it is destroyed, or only seems to be. You decide as the operator, ' +
+      'and take it over with one command. If it is destroyed while connected, it loses no payment.',
     successorNote: 'taken over: now on the south’s nodes',
     recoveryLabel: 'Recovery time after the command',
     describeOutage: (duration) => `${duration} after the loss`,
@@ -258,6 +259,9 @@ export const ENGLISH: PageTexts = {
     payee: 'Payee',
     acceptedAt: 'Accepted at',
     site: 'Signed by',
+    copies: 'Stored',
+    offsite: 'also outside the site',
+    siteOnly: 'on this site only',
     entry: 'Entry number',
     id: 'Payment id',
     validNote: 'The site’s signature is valid.',
@@ -450,7 +454,7 @@ function describeDrill({ how, stage }: DrillView): string {
   if (stage === 'taken-over')
     return 'The north is taken over, and pays from the remaining nodes. The Evidence button ends the drill.';
 
-  return how === 'destroyed'
+  return how !== 'isolated'
     ? 'The north is destroyed. Its money is frozen until the operator takes it over.'
     : 'The north seems lost, but pays on behind the cut. A takeover will lose those payments.';
 }

@@ -49,7 +49,7 @@ export const PORTUGUESE: PageTexts = {
   limitDescriptions: [
     {
       title: 'A contingência pode perder pagamentos liquidados:',
-      explanation: 'aqueles que o site perdido ainda não tinha enviado a outro nó.',
+      explanation: 'apenas os que o site liquidou enquanto estava isolado. Seus comprovantes informam isso.',
     },
     {
       title: 'Um pagador com saldo pode ser recusado durante um corte,',
@@ -238,12 +238,13 @@ export const PORTUGUESE: PageTexts = {
   },
   drillView: {
     destroyButton: 'Destruir o Norte',
+    destroyConnectedButton: 'Destruir conectado',
     isolateButton: 'Apenas isolar',
     takeOverButton: 'Ativar contingência',
     returnButton: 'Religar o site antigo',
     explanation:
-      'O Norte perde a comunicação e ainda liquida por um instante. Depois é destruído, ou apenas parece ter sido. ' +
-      'Nenhum programa distingue os dois casos: você decide, como operador, e ativa a contingência.',
+      'O Norte fica isolado e segue liquidando. Depois é destruído, ou apenas parece ter sido. Você decide, como ' +
+      'operador, e ativa a contingência. Se for destruído ainda conectado, nenhum pagamento se perde.',
     successorNote: 'em contingência: agora nos nós do Sul',
     recoveryLabel: 'Recuperação após o comando',
     describeOutage: (duration) => `${duration} após a perda do site`,
@@ -262,6 +263,9 @@ export const PORTUGUESE: PageTexts = {
     payee: 'Recebedor',
     acceptedAt: 'Recebido em',
     site: 'Assinado por',
+    copies: 'Gravado',
+    offsite: 'também fora do site',
+    siteOnly: 'somente neste site',
     entry: 'Nº do lançamento',
     id: 'ID da transação',
     validNote: 'A assinatura do site é válida.',
@@ -452,7 +456,7 @@ function describeDrill({ how, stage }: DrillView): string {
   if (stage === 'taken-over')
     return 'O Norte opera em contingência, nos nós restantes. O botão Evidências encerra o simulado.';
 
-  return how === 'destroyed'
+  return how !== 'isolated'
     ? 'O site Norte foi destruído. Seu dinheiro fica indisponível até o operador ativar a contingência.'
     : 'O site Norte parece perdido, mas segue liquidando isolado. Na contingência, esses pagamentos se perdem.';
 }

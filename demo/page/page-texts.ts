@@ -205,6 +205,7 @@ interface PaymentsViewTexts {
 
 /** The texts of the drill in which the ledger loses its north site. */
 interface DrillViewTexts {
+  readonly destroyConnectedButton: string;
   readonly destroyButton: string;
   readonly isolateButton: string;
   readonly takeOverButton: string;
@@ -256,6 +257,10 @@ interface ReceiptDialogTexts {
   readonly payee: string;
   readonly acceptedAt: string;
   readonly site: string;
+  /** The label of the place where the payment is stored. The next two texts are its values. */
+  readonly copies: string;
+  readonly offsite: string;
+  readonly siteOnly: string;
   readonly entry: string;
   readonly id: string;
   readonly validNote: string;

@@ -22,6 +22,7 @@ export function ReceiptDialog({ attempt, receipt, onClose }: ReceiptDialogProps)
     [labels.payee, attempt.to],
     [labels.acceptedAt, formatter.formatDateTime(receipt.acceptedAt)],
     [labels.site, paymentsView.getSiteName(attempt.site)],
+    [labels.copies, receipt.isSiteOnly ? labels.siteOnly : labels.offsite],
     [labels.entry, formatter.formatCount(receipt.entry)],
     [labels.id, receipt.id],
   ];

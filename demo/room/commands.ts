@@ -38,9 +38,10 @@ export const Command = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('spend'), kind: z.enum(['far', 'twice']) }),
   /**
    * Begins the drill in which the ledger's first site is lost. The site is cut off from all other nodes. With
-   * `destroyed`, its processes and nodes are then killed. With `isolated`, they keep running.
+   * `destroyed`, its processes and nodes are then killed. With `isolated`, they keep running. With `connected`, they
+   * die together with the links, so that the site is connected until its end.
    */
-  z.strictObject({ do: z.literal('lose-site'), how: z.enum(['destroyed', 'isolated']) }),
+  z.strictObject({ do: z.literal('lose-site'), how: z.enum(['connected', 'destroyed', 'isolated']) }),
   /** Runs the operator's command that takes over the lost site, and lists the settled payments that were lost. */
   z.strictObject({ do: z.literal('take-over') }),
   /** Reconnects an isolated site after its takeover, and waits until its old processes have stopped. */

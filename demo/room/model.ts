@@ -303,8 +303,11 @@ export function splitNodesBySite(room: RoomView): [string[], string[]] {
 
 export interface DrillView {
   readonly site: string;
-  /** An `isolated` site keeps running behind a cut, although the operator takes it for lost. */
-  readonly how: 'destroyed' | 'isolated';
+  /**
+   * A `connected` site is destroyed together with its links, and a `destroyed` site after it has paid behind a cut. An
+   * `isolated` site keeps running behind a cut, although the operator takes it for lost.
+   */
+  readonly how: 'connected' | 'destroyed' | 'isolated';
   /** In the stage `returned`, the cut has healed, and the old processes of an isolated site have stopped. */
   readonly stage: 'lost' | 'taken-over' | 'returned';
   /** This is null until the new site has settled a payment, and the lost payments have been listed. */
@@ -378,6 +381,8 @@ export interface ReceiptView {
   readonly entry: number;
   /** The time at which the site accepted the payment. */
   readonly acceptedAt: number;
+  /** Whether the receipt says that no node outside the site has the payment. */
+  readonly isSiteOnly: boolean;
   readonly json: string;
   /** Whether the ledger's `receipt` command has verified the receipt. */
   readonly isValid: boolean;

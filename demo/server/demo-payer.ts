@@ -124,6 +124,7 @@ export class DemoPayer {
         receipt,
         entry,
         finalMs: acceptedAt,
+        isSiteOnly = false,
       } = await payers.pay(attempt.site, transfer);
       attempts[index] = { ...attempt, outcome };
       publishProgress({ isOver: false });
@@ -137,7 +138,7 @@ export class DemoPayer {
       attempts[index] = {
         ...attempt,
         outcome,
-        receipt: { id, from, amount, entry, acceptedAt, json, isValid },
+        receipt: { id, from, amount, entry, acceptedAt, isSiteOnly, json, isValid },
       };
     };
 

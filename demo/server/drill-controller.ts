@@ -23,8 +23,8 @@ export interface DrillDependencies {
 }
 
 /**
- * The site settles this many payments between the cut and its destruction, which takes about a second. No other node
- * learns of these payments, so the drill shows the bad case, in which settled payments are lost.
+ * Unless the site is destroyed while it is connected, it settles this many payments after the cut, which takes about a
+ * second. No other node learns of these payments, so the drill shows the bad case, in which settled payments are lost.
  */
 const PAYMENTS_WHILE_CUT_OFF = 12;
 /** The drill goes on after this time even if the site has settled fewer payments, as it does in a large cluster. */
@@ -48,10 +48,12 @@ export class DrillController {
     const site = payers.gateways[0]?.site ?? assert.fail('a ledger has sites');
     const [siteNodes, otherNodes] = splitNodesBySite(getView());
     const drill = payers.beginDrill(site);
+    if (how === 'connected') drill.destroySiteWithItsLinks();
     await faults.inject({ kind: 'partition', groups: [siteNodes, otherNodes], lung: 'both' });
 
     // The takeover is refused for as long as the other nodes believe that they reach the site's nodes.
-    const targetCount = ledgerMonitor.getSettledCount(site) + PAYMENTS_WHILE_CUT_OFF;
+    const targetCount =
+      ledgerMonitor.getSettledCount(site) + (how === 'connected' ? 0 : PAYMENTS_WHILE_CUT_OFF);
     await waitUntil(
       () => ledgerMonitor.getSettledCount(site) >= targetCount && !this.#hasLinkToOutside(siteNodes),
       CUT_OFF_POLL_OPTIONS,

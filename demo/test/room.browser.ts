@@ -364,6 +364,16 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
   });
 
+  step('loses no payment if a site is destroyed while it is connected', async () => {
+    await page.getByRole('button', { name: 'Destroy it connected' }).click();
+    await page.getByText('The north is destroyed').waitFor(BUDGET);
+    await takeOver(page, { expectsLosses: false });
+    await screenshot(page, 'drill-no-losses');
+
+    assert.doesNotMatch(await evidence(page), /REFUSED|\bFAIL\b/);
+    await page.getByText('Two sites settle payments').waitFor(BUDGET);
+  });
+
   step(
     'turns red when a site is destroyed, and shows the recovery time and the losses of its takeover',
     async () => {
@@ -517,12 +527,12 @@ async function spend(page: Page, button: string): Promise<readonly string[]> {
 }
 
 /** Takes over the lost north, and checks that both sites pay again and that the drill's figures appear. */
-async function takeOver(page: Page): Promise<void> {
+async function takeOver(page: Page, { expectsLosses = true } = {}): Promise<void> {
   await page.getByRole('button', { name: 'Take over' }).dblclick();
   await page.locator('[data-process="north-4"][data-state="serving"]').waitFor(BUDGET);
   await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
   assert.ok((await readMeasure(page, 'recovery')) > 0);
-  assert.ok((await readMeasure(page, 'lost')) > 0);
+  assert.equal((await readMeasure(page, 'lost')) > 0, expectsLosses);
   assert.deepEqual(await page.locator('.checks [data-verdict="fail"]').allInnerTexts(), []);
   console.log((await page.locator('.drill-figures').innerText()).replaceAll('\n', ' · '));
 }
