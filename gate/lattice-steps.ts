@@ -23,6 +23,7 @@ export type LatticeStep =
   | ShiftLedgerClockStep
   | FillLedgerDiskStep
   | LoseSiteStep
+  | DestroySiteWithLinksStep
   | DestroySiteStep
   | PayAtOldSiteStep
   | TakeOverSiteStep
@@ -170,6 +171,10 @@ interface FillLedgerDiskStep {
 
 interface LoseSiteStep {
   readonly 'lose-site': NodeSelector;
+}
+
+interface DestroySiteWithLinksStep {
+  readonly 'destroy-site-with-links': NodeSelector;
 }
 
 interface DestroySiteStep {

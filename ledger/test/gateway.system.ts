@@ -18,7 +18,7 @@ const CORRECTED = ['--var', 'version=corrected'];
 
 /** Matches two transfers whose names differ only in their suffix. */
 const DOUBLE_PAYMENT =
-  /item (\S+), .* processed 2 times: R\$ 250 ana → bia \(north\.\d+\.\1--\w+\) \+ R\$ 250 ana → bia \(north\.\d+\.\1--\w+\)/;
+  /item (\S+), .* processed 2 times:(?: R\$ 250 ana → bia \(north\.\d+\.\1--\w+\)(?: \+)?){2}/;
 
 describe('the pitch', () => {
   it('finds the double payment of the original gateway', async () => {
