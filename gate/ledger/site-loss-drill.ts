@@ -14,6 +14,7 @@ import { z } from 'zod';
 import { FAULT_EVENT, LimitExceededError, type InferOp, type RunContext } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
+import { poll } from '../util/poll.ts';
 import { formatReceiptLines, type Gateway, type KeptReceipt } from './gateway.ts';
 import type { Ledger } from './ledger.ts';
 import type { LedgerProcess } from './ledger-process.ts';
@@ -54,11 +55,10 @@ const FencedHealth = z.object({ status: z.literal('fenced'), reason: z.string() 
 
 /** The steps of the command follow each other within milliseconds, so its output is checked very often. */
 const OUTPUT_POLL_INTERVAL_MS = 10;
-/**
- * The processes of a connected site outlive its links by this time. That is enough to decide a payment, and less than
- * the site needs to notice a cut.
- */
-const TIME_WITHOUT_LINKS_MS = 300;
+/** The processes of a connected site outlive its links until they have decided one more entry, but no longer than this. */
+const LAST_DECISION_TIMING = { everyMs: 20, budgetMs: 2_000 };
+/** A response that a process has sent together with its decision has arrived after this time. */
+const RESPONSE_GRACE_MS = 30;
 
 export class SiteLossDrill {
   readonly site: string;
@@ -98,7 +98,8 @@ export class SiteLossDrill {
 
   /**
    * Makes the next fault, which must cut the site off, the beginning of its destruction. This is the worst moment for a
-   * connected site: it decides one more payment, which no longer gets out. `destroySite` then waits for the end.
+   * connected site: it decides one more payment, which no longer gets out, and dies before it has noticed the cut.
+   * `destroySite` then waits for the end.
    */
   destroySiteWithItsLinks(): void {
     this.#lab.history.addListener((op) => {
@@ -123,7 +124,8 @@ export class SiteLossDrill {
    */
   async takeOver(interruptAfter?: TakeoverStep): Promise<readonly LedgerProcess[]> {
     const { ledger } = this.#payers;
-    const newestKnownEntry = await this.#fetchNewestKnownEntry();
+    const otherProcesses = ledger.processes.filter(({ site }) => site !== this.site);
+    const newestKnownEntry = await this.#fetchNewestEntry(otherProcesses);
     const newProcesses = await ledger.createSuccessors(this.site);
     const [command, secondProcess] = newProcesses;
 
@@ -216,10 +218,13 @@ export class SiteLossDrill {
   }
 
   async #payAndDestroy(): Promise<void> {
-    // The caller is a listener of the history, which must have recorded the cut before it records the payment.
-    await sleep(0);
+    const sequenceAtCut = await this.#fetchNewestEntry(this.#oldProcesses);
     this.#payers.sendOnePayment(this.site);
-    await sleep(TIME_WITHOUT_LINKS_MS);
+    await poll(
+      async () => ((await this.#fetchNewestEntry(this.#oldProcesses)) > sequenceAtCut ? true : null),
+      LAST_DECISION_TIMING,
+    );
+    await sleep(RESPONSE_GRACE_MS);
     await this.#destroyNow();
   }
 
@@ -228,10 +233,9 @@ export class SiteLossDrill {
     this.#payers.ledger.removeSiteDirectory(this.site);
   }
 
-  /** Returns the number of the lost site's newest entry that any process of another site has read. */
-  async #fetchNewestKnownEntry(): Promise<number> {
-    const otherProcesses = this.#payers.ledger.processes.filter(({ site }) => site !== this.site);
-    const reports = await Promise.all(otherProcesses.map((target) => target.fetchReport()));
+  /** Returns the number of the lost site's newest entry that any of these processes has. */
+  async #fetchNewestEntry(processes: readonly LedgerProcess[]): Promise<number> {
+    const reports = await Promise.all(processes.map((target) => target.fetchReport()));
     const chains = reports.flatMap((report) => report?.sites.filter(({ name }) => name === this.site) ?? []);
     return Math.max(0, ...chains.map(({ sequence }) => sequence));
   }
