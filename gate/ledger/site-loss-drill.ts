@@ -55,7 +55,7 @@ const FencedHealth = z.object({ status: z.literal('fenced'), reason: z.string() 
 
 /** The steps of the command follow each other within milliseconds, so its output is checked very often. */
 const OUTPUT_POLL_INTERVAL_MS = 10;
-/** The processes of a connected site outlive its links until they have decided one more entry, but no longer than this. */
+/** A connected site outlives its links until it has decided one more entry, but no longer than this. */
 const LAST_DECISION_TIMING = { everyMs: 20, budgetMs: 2_000 };
 /** A response that a process has sent together with its decision has arrived after this time. */
 const RESPONSE_GRACE_MS = 30;

@@ -261,7 +261,8 @@ it(
     const archive = join(ledger.directory, 'north', 'archive');
     renameSync(archive, `${archive}.away`);
     await north.start();
-    await until(async () => (await north.sendRequest('/health')).includes('"incomplete"'));
+    // A slow start first reports the entry that it is loading.
+    await until(async () => (await north.sendRequest('/health')).includes(`Entry ${sequence} of north`));
     expect(await north.sendRequest('/transfers', transferAt(north, 1))).toMatch(
       new RegExp(`503.*Entry ${sequence} of north is missing`),
     );
