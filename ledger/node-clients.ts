@@ -31,6 +31,8 @@ export interface NodeIdentity {
 interface NodeContacts {
   /** The node itself, and the nodes with which it is in contact. */
   readonly liveIds: readonly string[];
+  /** Those of the live nodes that have responded in the last moments. */
+  readonly respondingIds: readonly string[];
   /** The nodes that it suspects, or has not contacted. */
   readonly uncertainIds: readonly string[];
 }
@@ -57,7 +59,7 @@ const IdentityBody = z.object({ peer_id: z.string(), incarnation: z.string().opt
 const ProblemBody = z.object({ detail: z.string() });
 
 /** The part of a node's status that shows which peers it reaches on each of its two transports. */
-const LinkStatus = z.object({ state: z.string() });
+const LinkStatus = z.object({ state: z.string(), last_heard_ms: z.number().nullable() });
 const NodeStatus = z.object({
   peer_id: z.string(),
   peers: z.array(z.object({ peer_id: z.string(), p2p: LinkStatus, http: LinkStatus })),
@@ -84,6 +86,12 @@ const SMOOTHING_WEIGHT = 0.25;
  * missing witness would cause a request to every URL in every vote.
  */
 const IDENTITY_CACHE_MS = 1_000;
+
+/**
+ * A node takes a peer for alive over HTTP for several seconds after a cut. A peer that it needs that transport for
+ * responds at least once in this time.
+ */
+const MAX_HTTP_SILENCE_MS = 1_600;
 
 const HTTP_INSUFFICIENT_STORAGE = 507;
 /** The status of a `LatticeError` for which there is no HTTP response. */
@@ -300,14 +308,19 @@ export async function fetchContacts(
   if (status === undefined) throw new LatticeError(`${url} does not report its status.`, NO_HTTP_STATUS);
 
   const liveIds = [status.peer_id];
+  const respondingIds = [status.peer_id];
   const uncertainIds: string[] = [];
   for (const { peer_id: peerId, p2p, http } of status.peers) {
     const states = [p2p.state, http.state];
     const isDead = states.includes('dead') && !states.includes('suspect');
     if (states.includes('alive')) liveIds.push(peerId);
     else if (!isDead) uncertainIds.push(peerId);
+
+    const respondsOverHttp =
+      http.state === 'alive' && (http.last_heard_ms ?? Infinity) <= MAX_HTTP_SILENCE_MS;
+    if (p2p.state === 'alive' || respondsOverHttp) respondingIds.push(peerId);
   }
-  return { liveIds, uncertainIds };
+  return { liveIds, respondingIds, uncertainIds };
 }
 
 /**

@@ -344,9 +344,9 @@ export class OffsiteCopier {
   async #countCopiesForOutside(): Promise<number | null> {
     const { nodes, site, onChange } = this.#dependencies;
     const outsideNodes = this.#listOutsideNodes();
-    const { liveIds, uncertainIds } = await nodes.fetchContacts();
+    const { liveIds, respondingIds, uncertainIds } = await nodes.fetchContacts();
 
-    const reachesOutside = liveIds.some((node) => outsideNodes.includes(node));
+    const reachesOutside = respondingIds.some((node) => outsideNodes.includes(node));
     this.#tracker.recordNodeContact(reachesOutside);
     onChange();
     if (!reachesOutside) return null;

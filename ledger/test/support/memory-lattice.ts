@@ -94,7 +94,7 @@ export class MemoryLattice {
     if (route === 'identity') return createResponse({ peer_id: node, time: Date.now() });
     if (route === 'status') {
       const peers = [...this.#stores.keys()].map((peer) => {
-        const link = { state: connectedNodes.includes(peer) ? 'alive' : 'dead' };
+        const link = { state: connectedNodes.includes(peer) ? 'alive' : 'dead', last_heard_ms: 0 };
         return { peer_id: peer, p2p: link, http: link };
       });
       return createResponse({ peer_id: node, peers });
