@@ -14,7 +14,6 @@ import { z } from 'zod';
 import { FAULT_EVENT, LimitExceededError, type InferOp, type RunContext } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
-import { poll } from '../util/poll.ts';
 import { formatReceiptLines, type Gateway, type KeptReceipt } from './gateway.ts';
 import type { Ledger } from './ledger.ts';
 import type { LedgerProcess } from './ledger-process.ts';
@@ -55,10 +54,11 @@ const FencedHealth = z.object({ status: z.literal('fenced'), reason: z.string() 
 
 /** The steps of the command follow each other within milliseconds, so its output is checked very often. */
 const OUTPUT_POLL_INTERVAL_MS = 10;
-/** A connected site outlives its links until it has decided one more entry, but no longer than this. */
-const LAST_DECISION_TIMING = { everyMs: 20, budgetMs: 2_000 };
-/** A response that a process has sent together with its decision has arrived after this time. */
-const RESPONSE_GRACE_MS = 30;
+/**
+ * The processes of a connected site outlive its links by this time. That is usually enough to decide a payment. With
+ * more time, the site could notice the cut, and would no longer be a connected site.
+ */
+const TIME_WITHOUT_LINKS_MS = 300;
 
 export class SiteLossDrill {
   readonly site: string;
@@ -218,13 +218,10 @@ export class SiteLossDrill {
   }
 
   async #payAndDestroy(): Promise<void> {
-    const sequenceAtCut = await this.#fetchNewestEntry(this.#oldProcesses);
+    // The caller is a listener of the history, which must finish recording the cut before it records the payment.
+    await Promise.resolve();
     this.#payers.sendOnePayment(this.site);
-    await poll(
-      async () => ((await this.#fetchNewestEntry(this.#oldProcesses)) > sequenceAtCut ? true : null),
-      LAST_DECISION_TIMING,
-    );
-    await sleep(RESPONSE_GRACE_MS);
+    await sleep(TIME_WITHOUT_LINKS_MS);
     await this.#destroyNow();
   }
 

@@ -165,7 +165,7 @@ needs(checkCommand('the history of the repository', `git cat-file -e ${RELEASE_2
         installPresentCode(installation);
         for (const upgraded of ledger.processes) {
           await restart(upgraded);
-          for (const any of ledger.processes) await pay(any, 1);
+          for (const any of ledger.processes) await pay(any, 1, WAIT_MS);
         }
 
         expect(await north.pay([transfer, withDeadline(55_000)], WAIT_MS)).toEqual(before);
@@ -273,9 +273,9 @@ async function recover(heir: LedgerProcess): Promise<void> {
 }
 
 /** Each payment gets an entry of its own. */
-async function pay(at: LedgerProcess, count: number): Promise<void> {
+async function pay(at: LedgerProcess, count: number, leftMs = DEADLINE_MS): Promise<void> {
   for (let i = 0; i < count; i += 1) {
-    expect(await at.pay([createTransfer(at)], WAIT_MS)).toMatchObject([{ outcome: 'settled' }]);
+    expect(await at.pay([createTransfer(at, leftMs)], WAIT_MS)).toMatchObject([{ outcome: 'settled' }]);
     settledCount += 1;
   }
 }
