@@ -13,11 +13,12 @@ setInterval(() => {
 
 // Each path is a fault point. With the slow workload, the sweep has more trials than time.
 const PATHS = 'abcdefghijklmnopqrst'.split('').map((letter) => `/part-${letter}`);
+async function respond(response) {
+  const signal = AbortSignal.timeout(2_000);
+  const calls = PATHS.map((path) => fetch(`http://backend:5000${path}`, { signal }));
+  const results = await Promise.allSettled(calls);
+  response.writeHead(results.every(({ value }) => value?.ok) ? 200 : 503).end();
+}
 require('node:http')
-  .createServer(async (_, response) => {
-    const signal = AbortSignal.timeout(2_000);
-    const calls = PATHS.map((path) => fetch(`http://backend:5000${path}`, { signal }));
-    const results = await Promise.allSettled(calls);
-    response.writeHead(results.every(({ value }) => value?.ok) ? 200 : 503).end();
-  })
+  .createServer((_, response) => void respond(response))
   .listen(8080);

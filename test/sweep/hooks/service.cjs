@@ -8,9 +8,10 @@ assert.ok(fs.existsSync(`/data/${name}-migrated`));
 fs.writeFileSync(`/data/${name}-state`, 'started');
 
 const callDatabase = (path) => fetch(`http://db:8080${path}`, { signal: AbortSignal.timeout(2_000) });
-const server = require('node:http').createServer(async (_, response) => {
+async function respond(response) {
   const result = name === 'app' ? await callDatabase('/rows').catch(() => ({ ok: false })) : { ok: true };
   response.writeHead(result.ok && fs.existsSync('/tmp/hook-ran') ? 200 : 503).end();
-});
+}
+const server = require('node:http').createServer((_, response) => void respond(response));
 // A failure ends the process.
 void Promise.resolve(name === 'app' && callDatabase('/schema')).then(() => server.listen(8080));
