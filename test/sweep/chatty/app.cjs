@@ -20,5 +20,7 @@ async function respond(response) {
   response.writeHead(results.every(({ value }) => value?.ok) ? 200 : 503).end();
 }
 require('node:http')
-  .createServer((_, response) => void respond(response))
+  .createServer((_, response) => {
+    void respond(response);
+  })
   .listen(8080);

@@ -12,6 +12,8 @@ async function respond(response) {
   const result = name === 'app' ? await callDatabase('/rows').catch(() => ({ ok: false })) : { ok: true };
   response.writeHead(result.ok && fs.existsSync('/tmp/hook-ran') ? 200 : 503).end();
 }
-const server = require('node:http').createServer((_, response) => void respond(response));
+const server = require('node:http').createServer((_, response) => {
+  void respond(response);
+});
 // A failure ends the process.
 void Promise.resolve(name === 'app' && callDatabase('/schema')).then(() => server.listen(8080));
