@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: aethel
     app.kubernetes.io/instance: "aethel"
-    app.kubernetes.io/version: "3.0.0"
+    app.kubernetes.io/version: "4.0.0"
 spec:
   podSelector:
     matchLabels:
@@ -53,7 +53,7 @@ metadata:
   labels:
     app.kubernetes.io/name: aethel
     app.kubernetes.io/instance: "aethel"
-    app.kubernetes.io/version: "3.0.0"
+    app.kubernetes.io/version: "4.0.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -70,7 +70,7 @@ metadata:
   labels:
     app.kubernetes.io/name: aethel
     app.kubernetes.io/instance: "aethel"
-    app.kubernetes.io/version: "3.0.0"
+    app.kubernetes.io/version: "4.0.0"
 spec:
   selector:
     app.kubernetes.io/name: aethel
@@ -90,7 +90,7 @@ metadata:
   labels:
     app.kubernetes.io/name: aethel
     app.kubernetes.io/instance: "aethel"
-    app.kubernetes.io/version: "3.0.0"
+    app.kubernetes.io/version: "4.0.0"
     app.kubernetes.io/component: members
 spec:
   clusterIP: None
@@ -114,7 +114,7 @@ metadata:
   labels:
     app.kubernetes.io/name: aethel
     app.kubernetes.io/instance: "aethel"
-    app.kubernetes.io/version: "3.0.0"
+    app.kubernetes.io/version: "4.0.0"
 spec:
   replicas: 3
   serviceName: aethel-members
@@ -130,7 +130,7 @@ spec:
       labels:
         app.kubernetes.io/name: aethel
         app.kubernetes.io/instance: "aethel"
-        app.kubernetes.io/version: "3.0.0"
+        app.kubernetes.io/version: "4.0.0"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -162,7 +162,7 @@ spec:
               app.kubernetes.io/instance: "aethel"
       containers:
         - name: node
-          image: "aethel/node:3.0.0"
+          image: "aethel/node:4.0.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
