@@ -17,7 +17,7 @@ class Cluster {
   readonly hosts: readonly Host[];
   #writeCount = 0;
 
-  constructor(size: number, policy: { readonly graceMs?: number } = {}) {
+  constructor(size: number, policy: { readonly graceMs?: number; readonly fullMeshMax?: number } = {}) {
     this.hosts = createHosts(this.world, {
       seed: 7,
       hosts: Array.from({ length: size }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
@@ -128,6 +128,21 @@ it('counts as unconfirmed until a majority has it, also across a restart', () =>
   cluster.pass(SETTLE_MS);
   expect(host.core.unconfirmedWrites.count).toBe(0);
   expect(haveEqualRoots(cluster.hosts)).toBe(true);
+});
+
+it('counts as unconfirmed in the minority of a large cluster, although its neighbours have it', () => {
+  const cluster = new Cluster(14, { fullMeshMax: 8 });
+  const host = cluster.getHost(0);
+  cluster.split(6);
+  for (let count = 0; count < 3; count += 1) cluster.write(0);
+  cluster.pass(6 * SETTLE_MS);
+  cluster.write(0);
+  cluster.pass(SETTLE_MS);
+  expect(host.core.unconfirmedWrites.count).toBe(4);
+
+  cluster.world.decideDelivery = () => 'pass';
+  cluster.pass(4 * SETTLE_MS);
+  expect(host.core.unconfirmedWrites.count).toBe(0);
 });
 
 it('is not confirmed by a node that is catching up', () => {

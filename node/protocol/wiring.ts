@@ -309,10 +309,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
   const unconfirmedWrites = new UnconfirmedWrites({
     self,
     replica,
-    // In a large cluster, this node learns the states of its neighbours only, so they stand for all members.
-    listMembers: () => (view.activeMembers === null ? members.listIds() : [...view.activeMembers]),
     getStableSerial: (id) => reconciler.getStableSerial(id),
-    isMemberCountKnown,
+    isMajority: (hasWrite) => isMemberCountKnown() && roster.isMajority(hasWrite),
   });
 
   // A member whose P2P link is only suspect is not given up, because HTTP may be about to take over.

@@ -284,6 +284,7 @@ class Node {
       activeMembers: null,
       membersWithUrl: new Set<NodeId>(),
       hasAddress: () => true,
+      isDown: () => false,
       invalidate: () => undefined,
     };
     this.roster = new Roster(

@@ -79,6 +79,7 @@ export interface RosterDependencies extends NonMembersDependencies {
   readonly view: {
     /** The neighbours, which this node monitors closely. Null in a small cluster, where it monitors all members. */
     readonly activeMembers: ReadonlySet<NodeId> | null;
+    isDown(id: NodeId): boolean;
   };
   /** Returns whether a member that is not a neighbour is presumed to be up, because nobody reports it as down. */
   readonly isPresumedUp: (id: NodeId) => boolean;
@@ -197,6 +198,20 @@ export class Roster {
     const reachable = [...reachableByZone.keys()].sort();
     const unreachable = allZones.filter((zone) => !reachableByZone.has(zone));
     return { ok: false, reason: 'zones', reachable, unreachable, need: requiredZones };
+  }
+
+  /** Returns whether this node forms a majority together with the other members that pass the test. */
+  isMajority(passes: (id: NodeId) => boolean): boolean {
+    const { presence, view, computeMajoritySize } = this.#dependencies;
+    const majority = computeMajoritySize(this.count);
+    if (view.activeMembers === null) return 1 + presence.listIds().filter(passes).length >= majority;
+
+    // In a large cluster, this node knows only about its neighbours. They stand for all reachable members if they all
+    // pass.
+    const liveNeighbours = [...view.activeMembers].filter((id) => !view.isDown(id));
+    return (
+      liveNeighbours.length > 0 && liveNeighbours.every(passes) && this.#countReachableMembers() >= majority
+    );
   }
 
   #countReachableMembers(): number {

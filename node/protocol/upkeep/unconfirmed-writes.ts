@@ -20,11 +20,10 @@ export interface UnconfirmedWritesDependencies {
     Replica,
     'getLiveRecords' | 'iterateKeys' | 'iterateLiveDots' | 'lastSerial' | 'vector'
   >;
-  /** Lists the other members. */
-  readonly listMembers: () => readonly NodeId[];
+  /** Returns whether a majority of the members is among this node and the members that pass the test. */
+  readonly isMajority: (hasWrite: (id: NodeId) => boolean) => boolean;
   /** Returns the position in this node's store up to which the member has all records. */
   readonly getStableSerial: (id: NodeId) => number;
-  readonly isMemberCountKnown: () => boolean;
 }
 
 interface WriteGroup {
@@ -100,14 +99,9 @@ export class UnconfirmedWrites {
 
   /** Removes the groups that a majority has, according to the members' stable serials. This runs in every tick. */
   update(): void {
-    const { listMembers, getStableSerial, isMemberCountKnown } = this.#dependencies;
-    if (this.#groups.length === 0 || !isMemberCountKnown()) return;
-
-    const stableSerials = listMembers().map(getStableSerial);
-    const isOnMajority = ({ lastSerial }: WriteGroup): boolean => {
-      const copyCount = 1 + stableSerials.filter((stableSerial) => stableSerial >= lastSerial).length;
-      return 2 * copyCount > 1 + stableSerials.length;
-    };
-    this.#groups = this.#groups.filter((group) => group.count > 0 && !isOnMajority(group));
+    const { isMajority, getStableSerial } = this.#dependencies;
+    this.#groups = this.#groups.filter(
+      ({ count, lastSerial }) => count > 0 && !isMajority((id) => getStableSerial(id) >= lastSerial),
+    );
   }
 }
