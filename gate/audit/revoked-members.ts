@@ -167,7 +167,8 @@ async function writeNewKey(
 ): Promise<void> {
   const key = `${prefix}${writer.node.name}/${Math.round(context.history.now())}`;
   const putOptions = createPutOptions(ARBITRARY_VALUE);
-  const { status } = await sendProbeRequest(context, writer, formatKeyPath(key), putOptions);
+  // A revoked member gets no acknowledgements, and the check needs the key only on the writer.
+  const { status } = await sendProbeRequest(context, writer, `${formatKeyPath(key)}?w=1`, putOptions);
 
   const recordProbe = createProbeRecorder(context, writer, revokedMemberChecker.name);
   recordProbe({

@@ -184,8 +184,14 @@ async function settle(replicas: number, old: readonly Pod[] = []): Promise<void>
     `${replicas} pods serve`,
     () => pods.now.length === replicas && pods.now.every((pod) => pod.isServing && isNew(pod)),
   );
+  // The members of removed pods keep counting, so only the reachable members are compared.
   await daemons.until(`${replicas} nodes are linked`, async () =>
-    (await statuses()).every((one) => one.peer_count === replicas - 1 && one.members?.counted === replicas),
+    (await statuses()).every(
+      ({ peer_count, members }) =>
+        peer_count === replicas - 1 &&
+        members !== undefined &&
+        members.counted - members.absent_count === replicas,
+    ),
   );
   urls[0] = `http://${await kubectl(['get', 'service/aethel', '--output=jsonpath={.spec.clusterIP}'])}:8000`;
   await daemons.until('the Service answers', async () => (await talk(`${urls[0]}/ready`)).status === 200);

@@ -49,11 +49,14 @@ it('keeps everything through down and up', async () => {
   await expectWhole();
 });
 
-it('scales from 5 to 2 and back', async () => {
-  await first.up(2);
-  expect(slotsOf(await first.replicas(2))).toEqual([0, 1]);
-  // Within a minute, a majority of the two is enough.
+it('scales from 5 to 3 to 2 and back', async () => {
+  await first.up(3);
   expect(await freshWrites([byMost], signal)).toBeNull();
+  await first.up(2);
+  const replicas = await first.replicas(2);
+  expect(slotsOf(replicas)).toEqual([0, 1]);
+  const write = await talk(keyUrl(replicas[0]?.url ?? '', 'minority'), 'PUT', { value: 1 }, byOne.headers);
+  expect(write.status).toBe(202);
   await first.up(REPLICAS);
   await expectWhole();
 });

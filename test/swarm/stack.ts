@@ -91,10 +91,18 @@ export class Stack {
     return this.#nodes.filter((node) => node.machine === machine).map(({ url }) => url);
   }
 
-  /** All replicas, once no update is under way, each reaches all others, and no other member counts for `w=`. */
+  /** Does what the guide asks of an operator after tasks were removed or have moved. */
+  async #forgetAbsentMembers({ url, status }: Node): Promise<void> {
+    const members = (status.members?.absent ?? []).map(({ peer_id: peerId }) => peerId);
+    if (members.length > 0)
+      await talk(`${url}/api/lattice/members`, 'POST', { word: 'forget', members }, this.headers);
+  }
+
+  /** All replicas, once no update is under way, each reaches all others, and all other members are forgotten. */
   async settled(): Promise<readonly Node[]> {
     const count = Number(this.#variables['AETHEL_REPLICAS'] ?? 3);
     return this.until(`${count} nodes are linked, and only they count`, async (nodes) => {
+      if (areLinked(nodes, count)) await Promise.all(nodes.map((node) => this.#forgetAbsentMembers(node)));
       const isWhole =
         areLinked(nodes, count) && nodes.every(({ status }) => status.members?.counted === count);
       return isWhole && !['updating', 'rollback_started'].includes(await this.updateState());

@@ -101,7 +101,8 @@ async function writeValue(context: GateContext, member: Member, value: number, q
     createPutOptions(value),
   );
 
-  const successStatuses = ['200', '201'];
+  // A node that is cut off stores a write without `w` all the same, and responds with 202.
+  const successStatuses = query === '' ? ['200', '201', '202'] : ['200', '201'];
   const recordProbe = createProbeRecorder(context, member, 'restored-copy');
   recordProbe({ what: `PUT ${value}`, wanted: successStatuses, found: status, isControl: true });
   return status !== null && successStatuses.includes(status);
