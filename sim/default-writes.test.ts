@@ -135,13 +135,13 @@ it('counts as unconfirmed in the minority of a large cluster, although its neigh
   const host = cluster.getHost(0);
   cluster.split(6);
   for (let count = 0; count < 3; count += 1) cluster.write(0);
-  cluster.pass(6 * SETTLE_MS);
+  cluster.pass(12 * SETTLE_MS);
   cluster.write(0);
   cluster.pass(SETTLE_MS);
   expect(host.core.unconfirmedWrites.count).toBe(4);
 
   cluster.world.decideDelivery = () => 'pass';
-  cluster.pass(4 * SETTLE_MS);
+  cluster.pass(12 * SETTLE_MS);
   expect(host.core.unconfirmedWrites.count).toBe(0);
 });
 

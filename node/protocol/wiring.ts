@@ -308,6 +308,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     initialSync.state === 'done' && recovery.hasMemberList && recovery.countsForQuorum;
   const unconfirmedWrites = new UnconfirmedWrites({
     self,
+    step,
+    isLargeCluster: () => view.activeMembers !== null,
     replica,
     getStableSerial: (id) => reconciler.getStableSerial(id),
     isMajority: (hasWrite) => isMemberCountKnown() && roster.isMajority(hasWrite),

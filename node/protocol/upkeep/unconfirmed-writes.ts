@@ -13,9 +13,12 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
 import { VersionVector } from '../state/version-vector.ts';
+import type { Step } from '../step.ts';
 
 export interface UnconfirmedWritesDependencies {
   readonly self: NodeId;
+  readonly step: Step;
+  readonly isLargeCluster: () => boolean;
   readonly replica: Pick<
     Replica,
     'getLiveRecords' | 'iterateKeys' | 'iterateLiveDots' | 'lastSerial' | 'vector'
@@ -32,7 +35,15 @@ interface WriteGroup {
   /** The position in the store up to which a majority must have all records. */
   lastSerial: number;
   count: number;
+  /** Since when a majority has seemed to have the group, on the monotonic clock. */
+  onMajoritySince?: number | undefined;
 }
+
+/**
+ * A node of a large cluster presumes that members are up until they are reported as down, so for some seconds of a
+ * partition, a minority looks like a majority. A group is therefore removed only after this time.
+ */
+const LARGE_CLUSTER_SETTLE_MS = 30_000;
 
 export class UnconfirmedWrites {
   readonly #dependencies: UnconfirmedWritesDependencies;
@@ -83,6 +94,7 @@ export class UnconfirmedWrites {
     } else {
       openGroup.lastSerial = lastSerial;
       openGroup.count += records.length;
+      openGroup.onMajoritySince = undefined;
     }
   }
 
@@ -99,9 +111,15 @@ export class UnconfirmedWrites {
 
   /** Removes the groups that a majority has, according to the members' stable serials. This runs in every tick. */
   update(): void {
-    const { isMajority, getStableSerial } = this.#dependencies;
+    const { step, isLargeCluster, isMajority, getStableSerial } = this.#dependencies;
+    for (const group of this.#groups) {
+      const isOnMajority = isMajority((id) => getStableSerial(id) >= group.lastSerial);
+      group.onMajoritySince = isOnMajority ? (group.onMajoritySince ?? step.now) : undefined;
+    }
+
+    const settledBy = step.now - (isLargeCluster() ? LARGE_CLUSTER_SETTLE_MS : 0);
     this.#groups = this.#groups.filter(
-      ({ count, lastSerial }) => count > 0 && !isMajority((id) => getStableSerial(id) >= lastSerial),
+      ({ count, onMajoritySince = Infinity }) => count > 0 && onMajoritySince > settledBy,
     );
   }
 }
