@@ -6,7 +6,8 @@ import type { Verdict } from '../core/verdict.ts';
 import { SHARED_FOLDER } from '../report/shared/folder.ts';
 import { OTHER_SHARDS_TEXT } from './coverage.ts';
 import { readSweepSummary, SUMMARY_FILE } from './report-files.ts';
-import { getTexts, toSharedSummary } from './shared-summary.ts';
+import { toSharedSummary } from './shared-summary.ts';
+import { getTexts } from './summary.ts';
 import type { BaselineEntrySummary, SweepSummary } from './summary.ts';
 
 /** The first of these verdicts that any shard has is the merged verdict. */

@@ -10,7 +10,7 @@ import type { AcceptedFinding } from './baseline.ts';
 import { listUncheckedItems, listUndecidedItems } from './coverage.ts';
 import type { SweepCoverage } from './coverage.ts';
 import { formatFindingHeadline, listFindingDetails } from './finding-text.ts';
-import { getTexts, reduceConclusion } from './shared-summary.ts';
+import { withholdQuotes } from './shared-state.ts';
 import { isBug, TrialOutcome } from './state.ts';
 import type { SweepFinding } from './state.ts';
 import { getTrialKey } from './trials.ts';
@@ -67,7 +67,7 @@ const SharedTexts = z.strictObject({
   callErrors: Lines,
   remarks: Lines,
 });
-export type SharedTexts = z.infer<typeof SharedTexts>;
+type SharedTexts = z.infer<typeof SharedTexts>;
 
 export const SweepSummary = z.strictObject({
   target: z.string(),
@@ -98,8 +98,12 @@ export interface SweepConclusion extends SweepCoverage, Pick<SweepSummary, 'shar
 }
 
 export function createSweepSummary(conclusion: SweepConclusion): SweepSummary {
-  const sharedSummary = summarizeSweep(reduceConclusion(conclusion));
+  const sharedSummary = summarizeSweep({ ...conclusion, ...withholdQuotes(conclusion) });
   return { ...summarizeSweep(conclusion), shared: getTexts(sharedSummary) };
+}
+
+export function getTexts({ findings, uncheckedItems, callErrors, remarks }: SweepSummary): SharedTexts {
+  return { findingDetails: findings.map(({ details }) => details), uncheckedItems, callErrors, remarks };
 }
 
 function summarizeSweep(conclusion: SweepConclusion): SweepSummary {
