@@ -1,6 +1,6 @@
 /** The first example of the client's README works with the ports and the token that compose really provides. */
 import { randomBytes } from 'node:crypto';
-import { readFileSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
@@ -21,7 +21,11 @@ it('a reader can follow the example of the client', async () => {
   expect(steps.at(-1)?.expected).toContain('Hello, Ada');
 
   const { cwd, env } = newClone(PROJECT);
-  symlinkSync(path.join(ROOT, 'node_modules'), `${cwd}/node_modules`);
+  // As after `npm ci`, the package is the clone's own folder.
+  mkdirSync(`${cwd}/node_modules`);
+  symlinkSync('../client', `${cwd}/node_modules/aethel-client`);
+  symlinkSync(path.join(ROOT, 'node_modules/.bin'), `${cwd}/node_modules/.bin`);
+
   const { AETHEL_BASE_IMAGE, DOCKER_HOST } = process.env;
   const DOCKER_CONFIG = process.env['DOCKER_CONFIG'] ?? path.join(homedir(), '.docker');
   const dockerEnv = { AETHEL_TAG: PROJECT, AETHEL_BASE_IMAGE, DOCKER_HOST, DOCKER_CONFIG };
