@@ -31,7 +31,7 @@ services:
       AETHEL_STATE_SLOTS: /var/lib/aethel
       AETHEL_CLUSTER_KEY_FILE: /run/secrets/cluster.key
       AETHEL_API_TOKEN_FILE: /run/secrets/api.token
-      # Swarm publishes a port on all addresses of a machine, so clients use TLS, and the metrics need the token too.
+      # Swarm publishes a port on all addresses of a machine, so clients use TLS, and even the status needs the token.
       AETHEL_TLS_CERT_FILE: /run/secrets/node.pem
       AETHEL_TLS_KEY_FILE: /run/secrets/node.pem
       AETHEL_API_READS: ${AETHEL_API_READS:-token}

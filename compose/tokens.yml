@@ -1,4 +1,4 @@
-# Tokens with roles, and closed metrics (docs/how-to/secure.md, "Who may use the API"):
+# Tokens with roles, and a closed status (docs/how-to/secure.md, "Who may use the API"):
 #
 #   compose/enable.sh tokens
 #   docker compose run --rm init token add NAME ROLE...

@@ -20,16 +20,18 @@ export interface Caller {
 }
 
 /**
- * A permission that a request needs. Every role of a token grants `metrics` and `root`, which stands for
+ * A permission that a request needs. Every role of a token grants `status` and `root`, which stands for
  * the signed root and the log of commits. `read:` and `write:` are followed by a key or a key
  * prefix, and an empty prefix stands for all keys.
  */
-export type AccessRight = 'metrics' | 'root' | 'operate' | `${'read' | 'write'}:${string}`;
+export type AccessRight = 'status' | 'root' | 'operate' | `${'read' | 'write'}:${string}`;
 
 /** These roles grant every right, because `write` includes `read`. */
 const FULL_ACCESS_ROLES = ['write', 'operate'];
 /** The routes that need no token, besides the API's documents. */
-const PUBLIC_ROUTES = ['getHealth', 'getReadiness', 'getStatus', 'getIdentity', 'listNodes'];
+const PUBLIC_ROUTES = ['getHealth', 'getReadiness'];
+/** The routes that describe the node, and reveal no data. */
+const STATUS_ROUTES = ['getStatus', 'getIdentity', 'listNodes', 'getMetrics'];
 
 /** Lists the authorised and unauthorised callers for a cluster. The first caller has every right. */
 export function listCallers({
@@ -43,8 +45,8 @@ export function listCallers({
   const validTokens = bank?.tokens ?? [{ token: apiToken, roles: FULL_ACCESS_ROLES }];
   // The wrong token differs from the valid token only in its last eight characters.
   const wrongToken = `${apiToken.slice(0, -8)}AAAAAAAA`;
-  // Only a bank closes its metrics.
-  const publicRoles = bank ? [] : ['metrics'];
+  // Only a bank closes its status and metrics.
+  const publicRoles = bank ? [] : ['status'];
 
   return [
     ...validTokens.map(({ token, roles }) => ({ name: roles.join(' and '), token, roles })),
@@ -75,7 +77,7 @@ export function listRequiredRights({
 
   const isPublic = tag === 'Documents' || PUBLIC_ROUTES.includes(route);
   if (isPublic) return [];
-  if (route === 'getMetrics') return ['metrics'];
+  if (STATUS_ROUTES.includes(route)) return ['status'];
   if (tag === 'Operators') return route === 'backUp' ? ['operate', 'read:'] : ['operate'];
   // An event may mention any key, so the event stream needs the right to read all keys.
   if (route === 'followEvents') return ['read:'];
@@ -98,8 +100,8 @@ export function listRequiredRights({
 
 /** Returns whether one of the caller's roles grants the right. */
 export function hasRight({ roles }: Caller, right: AccessRight): boolean {
-  if (right === 'metrics') return roles.length > 0;
-  if (right === 'root') return roles.some((role) => role !== 'metrics');
+  if (right === 'status') return roles.length > 0;
+  if (right === 'root') return roles.some((role) => role !== 'status');
 
   const [neededAction, key = ''] = right.split(':');
   return roles.some((role) => {

@@ -81,6 +81,7 @@ async function verdictsOf(
   const server = apiServer(modules, {
     apiTokens,
     apiToken: secured === null ? SINGLE_TOKEN : null,
+    statusNeedsToken: secured !== null,
     metricsNeedToken: secured !== null,
     maxLongPollMs: 1,
     ...options,

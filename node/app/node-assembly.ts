@@ -581,6 +581,9 @@ function createHttpApp(state: NodeState, lungs: Lungs, dependencies: HttpAppDepe
       get readsNeedToken() {
         return settings.config.api.closedReads;
       },
+      get statusNeedsToken() {
+        return settings.config.api.closedStatus;
+      },
       get metricsNeedToken() {
         return settings.config.api.closedMetrics;
       },

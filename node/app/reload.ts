@@ -111,8 +111,9 @@ function mergeApiSettings(current: Config['api'], requested: Config['api']): Con
 
   // "Closed" means that a token is required.
   const closedReads = current.closedReads || requested.closedReads;
+  const closedStatus = current.closedStatus || requested.closedStatus;
   const closedMetrics = current.closedMetrics || requested.closedMetrics;
-  return { ...current, token, tokenFile, tokens, tokensFile, closedReads, closedMetrics };
+  return { ...current, token, tokenFile, tokens, tokensFile, closedReads, closedStatus, closedMetrics };
 }
 
 /**
@@ -185,6 +186,7 @@ const SETTING_NAMES_BY_FIELD: SettingNames = {
     tokensFile: 'AETHEL_API_TOKENS_FILE',
     insecure: 'AETHEL_API_INSECURE',
     closedReads: 'AETHEL_API_READS',
+    closedStatus: 'AETHEL_API_READS',
     closedMetrics: 'AETHEL_API_METRICS',
   },
   tls: {
@@ -216,7 +218,8 @@ const SETTING_NAMES_BY_FIELD: SettingNames = {
 
 /** Lists the names of the settings whose values differ between two configurations. */
 function listChangedSettings(oldConfig: Config, newConfig: Config): readonly string[] {
-  return listChangedNames(SETTING_NAMES_BY_FIELD, oldConfig, newConfig);
+  // One setting can decide several fields.
+  return [...new Set(listChangedNames(SETTING_NAMES_BY_FIELD, oldConfig, newConfig))];
 }
 
 /** One setting's name, or a group of names that is keyed like the matching part of the configuration. */

@@ -30,6 +30,17 @@ it.each<[string, Env, readonly (string | undefined)[]]>([
   expect(describeApiAccess(load(env))).toEqual({ reads, metrics, writes });
 });
 
+it.each<[Env, boolean]>([
+  [{}, false],
+  [ONE, false],
+  [{ AETHEL_API_READS: 'token' }, true],
+  [LIST, true],
+  [{ ...LIST, AETHEL_API_METRICS: 'open' }, true],
+  [{ ...LIST, AETHEL_API_READS: 'open' }, false],
+])('closes the status with %j: %s', (env, isClosed) => {
+  expect(load(env).api.closedStatus).toBe(isClosed);
+});
+
 it.each(['AETHEL_API_READS', 'AETHEL_API_METRICS'])('refuses %s=token where nobody has one', (name) => {
   expect(() => load({ ...INSECURE, [name]: 'token' })).toThrow(
     `${name}: is set to "token", but no token is configured`,

@@ -112,6 +112,8 @@ export interface Config {
     readonly insecure: boolean;
     /** True if reading data requires a token. */
     readonly closedReads: boolean;
+    /** True if the status pages require a token. */
+    readonly closedStatus: boolean;
     /** True if `/metrics` requires a token. */
     readonly closedMetrics: boolean;
   };
@@ -542,9 +544,9 @@ function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields
   const hasTokensFile = apiCredentials.tokens !== null;
   const hasToken = apiCredentials.token !== null || hasTokensFile || !variables.AETHEL_API_INSECURE;
   const readAccess = variables.AETHEL_API_READS ?? (hasToken ? 'token' : 'open');
-  // The metrics reveal no data, so they are closed only if a setting restricts access.
-  const metricsAccess =
-    variables.AETHEL_API_METRICS ?? variables.AETHEL_API_READS ?? (hasTokensFile ? 'token' : 'open');
+  // The status and the metrics reveal no data, so they are closed only if a setting restricts access.
+  const statusAccess = variables.AETHEL_API_READS ?? (hasTokensFile ? 'token' : 'open');
+  const metricsAccess = variables.AETHEL_API_METRICS ?? statusAccess;
 
   return {
     ...topLevelFields,
@@ -578,6 +580,7 @@ function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields
       ...apiCredentials,
       insecure: variables.AETHEL_API_INSECURE,
       closedReads: readAccess === 'token',
+      closedStatus: statusAccess === 'token',
       closedMetrics: metricsAccess === 'token',
     },
     heartbeatIntervalMs: variables.AETHEL_HEARTBEAT_INTERVAL_MS,

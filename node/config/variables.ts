@@ -182,7 +182,8 @@ export const VariablesSchema = z.object({
     .optional()
     .describe(
       'Whether reads of data need a token. The default is `token`, unless `AETHEL_API_INSECURE` leaves the node ' +
-        "without one. The status, `/health`, `/ready` and the API's documents always stay open.",
+        'without one. If it is set to `token`, or unset with `AETHEL_API_TOKENS_FILE`, the status needs a token ' +
+        "too. `/health`, `/ready` and the API's documents always stay open.",
     ),
   AETHEL_API_METRICS: createChoiceSchema(['open', 'token'])
     .optional()

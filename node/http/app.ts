@@ -73,7 +73,7 @@ export interface AppDependencies {
  * Who may use the API, and the limits on the size and duration of a single request. The limits on all requests together
  * are in admission/limits.ts.
  *
- * The app reads `apiToken`, `apiTokens`, `readsNeedToken` and `metricsNeedToken` again for each request. The caller can
+ * The app reads `apiToken`, `apiTokens` and the three flags for tokens again for each request. The caller can
  * therefore pass getters whose values change when the settings are reloaded.
  */
 export interface AppOptions {
@@ -83,6 +83,8 @@ export interface AppOptions {
   readonly apiTokens?: ApiTokens | null;
   /** Whether reads of data need a token, as writes do. Default: true. */
   readonly readsNeedToken?: boolean;
+  /** Whether the status pages need a token. Default: false. */
+  readonly statusNeedsToken?: boolean;
   /** Whether reading `/metrics` needs a token. Default: the value of `readsNeedToken`. */
   readonly metricsNeedToken?: boolean;
   /** The public host names under which clients reach this node. IP addresses and private names are always accepted. */
@@ -204,6 +206,9 @@ function createAccessChecks(options: AppOptions): RecheckableAccessChecks {
   const readChecks = createReadAccessChecks(tokens, {
     get readsNeedToken() {
       return options.readsNeedToken ?? true;
+    },
+    get statusNeedsToken() {
+      return options.statusNeedsToken ?? false;
     },
     get metricsNeedToken() {
       return options.metricsNeedToken ?? this.readsNeedToken;

@@ -73,12 +73,12 @@ it(
       (await talk(`${url}/api/lattice/p2p/identity`, 'GET', undefined, bearer)).body['peer_id'],
     );
     const statuses: number[] = [];
-    for (const path of ['state', 'state/account', 'state?entries=1', 'backup', 'sync']) {
+    for (const path of ['state', 'state/account', 'state?entries=1', 'p2p/status', 'backup', 'sync']) {
       const method = path === 'sync' ? 'POST' : 'GET';
       const target = `/api/lattice/${path}`;
       statuses.push((await fetch(url + target, { method, headers: macHeaders(method, target, to) })).status);
     }
-    expect(statuses).toEqual([401, 401, 401, 401, 401]);
+    expect(statuses).toEqual([401, 401, 401, 401, 401, 401]);
   },
   BUDGET_MS,
 );

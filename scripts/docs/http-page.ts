@@ -1,4 +1,5 @@
 /** Generates docs/reference/http.md, a readable version of the OpenAPI document that describes the node's HTTP API. */
+import { isStatusPath } from '../../node/http/auth/read-rights.ts';
 import { buildInlinedOpenApiDocument } from '../../node/http/openapi/document.ts';
 import { toHeadingAnchor } from './links.ts';
 import { formatPage, formatTable } from './markdown.ts';
@@ -113,9 +114,8 @@ function formatEndpointSection(
 }
 
 function describeTokenRequirement(endpointName: string): string {
-  return endpointName === 'GET /metrics'
-    ? 'Needs an API token if `AETHEL_API_METRICS` is `token`.'
-    : 'Needs an API token.';
+  const revealsNoData = endpointName === 'GET /metrics' || isStatusPath(endpointName.replace('GET ', ''));
+  return revealsNoData ? 'Needs an API token only if the settings restrict it.' : 'Needs an API token.';
 }
 
 /** Returns a caption and a table of fields for each form that a JSON body can take. Other bodies yield no blocks. */

@@ -86,6 +86,7 @@ describe('reads', () => {
     const tokens = { apiToken: options.apiToken ?? null };
     const { assertCanRead } = createReadAccessChecks(tokens, {
       readsNeedToken: false,
+      statusNeedsToken: false,
       metricsNeedToken: false,
       hostNames: [],
       ...options,

@@ -41,10 +41,12 @@ const MAX_QUOTED_KEY_LENGTH = 80;
  */
 const commonNameCache = new WeakMap<TLSSocket, string | null>();
 
-/** The two flags are read again for each request, because reloading the settings may change them. */
+/** The three flags are read again for each request, because reloading the settings may change them. */
 export interface ReadAccessOptions {
   /** Whether reads need a token. The flag has no effect if no token is configured. */
   readonly readsNeedToken: boolean;
+  /** Whether the status pages need a token. The flag has no effect if no token is configured. */
+  readonly statusNeedsToken: boolean;
   /** Whether reading `/metrics` needs a token. The flag has no effect if no token is configured. */
   readonly metricsNeedToken: boolean;
   /** The host names of this node, in addition to IP addresses and private names. The name `*` accepts every host. */
@@ -94,8 +96,7 @@ export function createReadAccessChecks(
   const isKnownHost = createHostCheck(options.hostNames);
   return {
     assertCanRead: (request, path) => {
-      const needsToken = path === '/metrics' ? options.metricsNeedToken : options.readsNeedToken;
-      if (needsToken && hasTokens(tokens) && !isStatusPath(path)) {
+      if (isClosedPath(path, options) && hasTokens(tokens)) {
         const rights = authenticate(request, tokens);
         if (!canReadPath(rights, request, path)) throw createInsufficientRightsProblem('read this path');
         return;
@@ -185,6 +186,11 @@ export function assertKeyIsWritable(writablePrefixes: KeyPrefixes, key: string):
 
   const quotedKey = JSON.stringify(key.slice(0, MAX_QUOTED_KEY_LENGTH));
   throw createInsufficientRightsProblem(`write the key ${quotedKey}`);
+}
+
+function isClosedPath(path: string, options: ReadAccessOptions): boolean {
+  if (path === '/metrics') return options.metricsNeedToken;
+  return isStatusPath(path) ? options.statusNeedsToken : options.readsNeedToken;
 }
 
 /**

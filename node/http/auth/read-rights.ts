@@ -14,16 +14,21 @@ const STATE_PATH = '/api/lattice/state';
 const KEY_PATH_PREFIX = `${STATE_PATH}/`;
 const ENTRY_PATH = '/api/lattice/entry';
 const WATCH_PATH = '/api/lattice/watch';
-/** The paths that describe the node and its members. They reveal no keys or values, and never need a token. */
+/** The paths that describe the node and its members. They reveal no keys or values. */
 const STATUS_PATHS: ReadonlySet<string> = new Set([
   '/api/lattice/nodes',
   '/api/lattice/p2p/identity',
   '/api/lattice/p2p/status',
 ]);
 /** The paths that every role may read. */
-const NODE_INFO_PATHS: ReadonlySet<string> = new Set(['/metrics', '/ready', '/api/lattice/log']);
+const NODE_INFO_PATHS: ReadonlySet<string> = new Set([
+  ...STATUS_PATHS,
+  '/metrics',
+  '/ready',
+  '/api/lattice/log',
+]);
 
-/** Returns whether the path is one of the node's status pages, which need no token. */
+/** Returns whether the path is one of the node's status pages, which by default need no token. */
 export function isStatusPath(path: string): boolean {
   return STATUS_PATHS.has(path);
 }

@@ -7,7 +7,6 @@
 import * as z from 'zod';
 import type { ProblemSlug } from '../../errors.ts';
 import { PROBE_PATHS } from '../admission/admission-control.ts';
-import { isStatusPath } from '../auth/read-rights.ts';
 import * as schemas from '../schemas.ts';
 
 /** The groups of calls with their descriptions, in the order in which the documentation shows them. */
@@ -126,7 +125,7 @@ export const CALLS: readonly ApiCall[] = [
     tag: 'Node',
     summary: 'Get the state of both lungs and of all known members',
     description:
-      'This call needs no token, and reveals no keys or values. Without a token, `conditions` and `warnings` ' +
+      'Without a token, this call reveals no keys or values: `conditions` and `warnings` ' +
       'give only the name of each condition.',
     query: schemas.StatusQuery,
     responses: { 200: schemas.StatusResponse },
@@ -509,8 +508,7 @@ export function listPossibleProblems(call: ApiCall): readonly ProblemSlug[] {
   const { method, path } = call;
   const pathProblems: ProblemSlug[] = [];
   const isProtectedRead = method === 'get' && !PUBLIC_PATHS.has(path);
-  if (isProtectedRead) pathProblems.push('unknown-host');
-  if (isProtectedRead && !isStatusPath(path)) pathProblems.push(...AUTH_PROBLEMS);
+  if (isProtectedRead) pathProblems.push(...AUTH_PROBLEMS, 'unknown-host');
   if (!PATHS_SERVED_DURING_START.has(path)) pathProblems.push('starting');
   // Admission control refuses calls with `unavailable` under overload, but exempts the paths of health probes.
   if (!PROBE_PATHS.has(path)) pathProblems.push('unavailable');

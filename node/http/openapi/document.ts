@@ -124,8 +124,8 @@ export function buildOpenApiDocument(): JsonObject {
         'lungs: P2P and HTTP.\n\nSuccessful responses are JSON with `"success": true`. Failures are ' +
         '`application/problem+json` (RFC 9457) with `"success": false`. An unknown path gets 404, and an ' +
         'unsupported method gets 405.\n\nReads of data, writes and operator calls need an API token as ' +
-        'a bearer token. `aethel token show` prints it. The status, the health probes and these documents ' +
-        'need none.\n\n[/problems](/problems) explains each problem type, in ' +
+        'a bearer token. `aethel token show` prints it. The health probes and these documents need none, ' +
+        'and by default neither do the status and the metrics.\n\n[/problems](/problems) explains each problem type, in ' +
         'English and Portuguese.',
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),

@@ -102,16 +102,14 @@ const READS: Readonly<Record<number, Way>> = {
 };
 const MISMATCH: Way = { given: present, more: { headers: { 'If-Match': '"other"' } } };
 
-const UNKNOWN_HOST: Way = { more: { headers: { Host: 'evil.test' } } };
-
-/** Every read but that of probes, of the status and of the API's description. */
+/** Every read but that of probes and of the API's description. */
 const GUARDED_READS: Readonly<Record<number, Way>> = {
-  401: { options: { apiToken: 'secret', readsNeedToken: true } },
+  401: { options: { apiToken: 'secret', statusNeedsToken: true } },
   403: {
-    options: { apiTokens: new Map([['00000001', USELESS]]), readsNeedToken: true },
+    options: { apiTokens: new Map([['00000001', USELESS]]), statusNeedsToken: true },
     more: { headers: { Authorization: `Bearer ${USELESS_TOKEN}` } },
   },
-  421: UNKNOWN_HOST,
+  421: { more: { headers: { Host: 'evil.test' } } },
 };
 
 /** By method and path as documented, then by status. `always` has what holds for every call. */
@@ -126,9 +124,9 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     },
     ...INTERNAL,
   },
-  'get /api/lattice/p2p/status': { 200: {}, 421: UNKNOWN_HOST, ...INTERNAL },
-  'get /api/lattice/p2p/identity': { 200: {}, 421: UNKNOWN_HOST, ...INTERNAL },
-  'get /api/lattice/nodes': { 200: {}, 421: UNKNOWN_HOST, ...INTERNAL },
+  'get /api/lattice/p2p/status': { 200: {}, ...GUARDED_READS, ...INTERNAL },
+  'get /api/lattice/p2p/identity': { 200: {}, ...GUARDED_READS, ...INTERNAL },
+  'get /api/lattice/nodes': { 200: {}, ...GUARDED_READS, ...INTERNAL },
   'get /api/lattice/state': {
     200: {},
     304: { more: { headers: { 'If-None-Match': `"${ROOT}"` } } },
