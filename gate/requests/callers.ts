@@ -78,6 +78,7 @@ export function listRequiredRights({
   const isPublic = tag === 'Documents' || PUBLIC_ROUTES.includes(route);
   if (isPublic) return [];
   if (STATUS_ROUTES.includes(route)) return ['status'];
+  if (route === 'addTombstones') return ['operate', 'write:'];
   if (tag === 'Operators') return route === 'backUp' ? ['operate', 'read:'] : ['operate'];
   // An event may mention any key, so the event stream needs the right to read all keys.
   if (route === 'followEvents') return ['read:'];

@@ -8,6 +8,7 @@
  * The request schemas reject unknown fields. The response schemas ignore unknown fields, so that later versions can add
  * fields to a response.
  */
+export * from './schemas/backup.ts';
 export * from './schemas/fields.ts';
 export * from './schemas/log.ts';
 export * from './schemas/node.ts';

@@ -377,6 +377,20 @@ export const CALLS: readonly ApiCall[] = [
   },
   {
     method: 'post',
+    path: '/api/lattice/tombstones',
+    id: 'addTombstones',
+    tag: 'Operators',
+    summary: 'Hand the tombstones of a backup to the cluster',
+    description:
+      'For operators who may also write the keys. The command `restore --cluster` makes this call, so that a member ' +
+      'with old data cannot bring deleted values back. Tombstones that the cluster knows change nothing.',
+    query: NoQuery,
+    body: schemas.TombstonesRequest,
+    responses: { 200: schemas.RestoreResponse },
+    problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS, 'healing', 'catching-up'],
+  },
+  {
+    method: 'post',
     path: '/api/lattice/audit/gaps',
     id: 'acknowledgeGap',
     tag: 'Operators',

@@ -125,8 +125,8 @@ export function buildOpenApiDocument(): JsonObject {
         '`application/problem+json` (RFC 9457) with `"success": false`. An unknown path gets 404, and an ' +
         'unsupported method gets 405.\n\nReads of data, writes and operator calls need an API token as ' +
         'a bearer token. `aethel token show` prints it. The health probes and these documents need none, ' +
-        'and by default neither do the status and the metrics.\n\n[/problems](/problems) explains each problem type, in ' +
-        'English and Portuguese.',
+        'and by default neither do the status and the metrics.\n\n[/problems](/problems) explains each ' +
+        'problem type, in English and Portuguese.',
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
     paths,

@@ -3,6 +3,7 @@ import { appFor, type ApiOptions } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { NodeHealingError, StorageFailedError } from '../../errors.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import type { CallOptions } from '../../test/support/http-client.ts';
 import { CALLS, type ApiCall } from './calls.ts';
@@ -28,6 +29,8 @@ interface Way {
 const ROOT = new FakeLattice().root();
 const put = { value: 1 };
 const certificates = { certificates: ['AAAA'] };
+const tombstone = testRecord({ author: testIdentity(1), value: null });
+const tombstones = { tombstones: [Buffer.from(tombstone.bytes).toString('base64')] };
 const restore = { merkle_root: ROOT, peer_id: '12D3KooWFakeNode', timestamp: 1, delete_others: false };
 const gap = { gap: '0'.repeat(32), reason: 'new disk' };
 const entry = { key: 'k', value: 1 };
@@ -219,6 +222,13 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     403: { more: { body: restore, headers: { Origin: 'https://evil.example' } } },
     413: { more: { body: BIG } },
     415: { more: { body: restore, headers: { 'Content-Type': 'text/plain' } } },
+  },
+  'post /api/lattice/tombstones': {
+    200: { more: { body: tombstones } },
+    401: { more: { body: tombstones }, options: { apiToken: 'secret' } },
+    403: { more: { body: tombstones, headers: { Origin: 'https://evil.example' } } },
+    413: { more: { body: BIG } },
+    415: { more: { body: tombstones, headers: { 'Content-Type': 'text/plain' } } },
   },
   'post /api/lattice/audit/gaps': {
     200: { more: { body: gap } },
