@@ -150,6 +150,9 @@ describe.each([
     '$size nodes, $damaged damaged and $dead dead: recovers is $recovers',
     ({ size, damaged, dead, recovers }) => {
       const cluster = new Cluster(size, options);
+      // Without a value, a heartbeat from before the damage would rightly show that nothing was lost.
+      cluster.write(cluster.getHost(0), 'key');
+      cluster.settle();
       const damagedHosts = cluster.hosts.slice(0, damaged);
       for (const host of cluster.hosts.slice(size - dead)) host.kill();
       for (const host of damagedHosts) host.restartWithoutStore();

@@ -1,5 +1,7 @@
 /** A member returns with values whose tombstones the others have collected, or even forgotten (ADR 36). */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import type { VerifiedRecord } from '../node/protocol/state/record.ts';
+import type { Replica } from '../node/protocol/state/replica.ts';
 import { createHosts, haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
 import { createTopology } from './topology.ts';
@@ -48,6 +50,41 @@ it('does not take the records that a member has lost for deleted', () => {
   run(10_000);
 
   expect(hosts.map(listValues)).toEqual(hosts.map(() => ({ kept: ['1'] })));
+});
+
+it('drops a deleted value although every member that saw the delete has lost its store since', () => {
+  const { hosts, a, away, run } = startCluster(3);
+  const manyKeys = Array.from({ length: 900 }, (_, n) => `key/${n}`);
+  run(1_000, a, [...manyKeys, 'kept'], '1');
+  away.kill();
+  run(ABSENCE_MS, a, manyKeys, null);
+
+  for (const host of hosts.filter(({ isUp }) => isUp)) {
+    host.kill();
+    host.restore({ records: new Map(), meta: null });
+    host.start();
+    run(15_000);
+    expect(host.core.state.collectedTombstones.listAfter(0, Infinity)).toHaveLength(manyKeys.length);
+  }
+  away.start();
+  run(10_000);
+
+  expect(hosts.map(listValues)).toEqual(hosts.map(() => ({ kept: ['1'] })));
+});
+
+it('is not misled by a live tombstone that a member passes off as collected', () => {
+  const { hosts, a, away, run, isolate } = startCluster(2);
+  run(1_000, a, ['key'], '1');
+  isolate(away);
+  run(100, a, ['key'], null);
+  const [tombstone] = a.core.state.getLiveRecords('key') as readonly VerifiedRecord[];
+  if (tombstone === undefined) throw new Error('no tombstone');
+
+  (away.core.state as Replica).addCollectedTombstone(tombstone, away.getWallClockMs());
+  isolate(null);
+  run(5_000);
+
+  expect(hosts.map(listValues)).toEqual([{}, {}]);
 });
 
 it('lets a write lose against a concurrent delete, although the tombstone was collected meanwhile', () => {

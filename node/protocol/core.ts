@@ -63,6 +63,7 @@ import { VersionVector } from './state/version-vector.ts';
 import type { Session } from './sync/session.ts';
 import { isPush, getMessageRecords, type OfferedRecordsOutcome } from './sync/messages.ts';
 import { needsQuorumMember } from './sync/recovery.ts';
+import { COLLECTED_ROOT } from './sync/tombstone-fetcher.ts';
 import { describeClockProblem, TIED_CLOCKS_MESSAGE } from './upkeep/own-clock.ts';
 
 type WriteRefusal = Extract<WriteOutcome, { readonly ok: false }>;
@@ -91,6 +92,7 @@ export class Core implements ReadView {
   readonly #clock: WiredModules['clock'];
   readonly #duplicateIdGuard: WiredModules['duplicateIdGuard'];
   readonly #tombstones: WiredModules['tombstones'];
+  readonly #tombstoneFetcher: WiredModules['tombstoneFetcher'];
   readonly #expiries: WiredModules['expiries'];
   readonly #repair: WiredModules['repair'];
   readonly #exchanges: WiredModules['exchanges'];
@@ -121,6 +123,7 @@ export class Core implements ReadView {
     this.#clock = modules.clock;
     this.#duplicateIdGuard = modules.duplicateIdGuard;
     this.#tombstones = modules.tombstones;
+    this.#tombstoneFetcher = modules.tombstoneFetcher;
     this.#expiries = modules.expiries;
     this.#repair = modules.repair;
     this.#exchanges = modules.exchanges;
@@ -335,6 +338,7 @@ export class Core implements ReadView {
     this.#initialSync.update();
     this.#unconfirmedWrites.update();
     this.#repair.onTick();
+    this.#tombstoneFetcher.advance();
 
     this.#gossip.emitHedgedEvent();
     this.#reportRootIfChanged();
@@ -646,6 +650,12 @@ export class Core implements ReadView {
       return;
     }
 
+    if (message.type === 'delta' && message.root === COLLECTED_ROOT) {
+      const response = this.#tombstoneFetcher.createResponse(message);
+      this.#step.addEffect({ type: 'send-response', exchange, message: response });
+      return;
+    }
+
     // A `delta` request asks for the records that the peer's version vector lacks. If that vector has writes by this
     // node that are missing here, this node was restored from a backup.
     if (message.type === 'delta') this.#reconciler.detectRestoredBackup(peer, message.vector);
@@ -679,6 +689,7 @@ export class Core implements ReadView {
     this.#contact.markSeen(peer, lung);
 
     const pendingExchange = this.#exchanges.findPending(exchange);
+    if (pendingExchange?.kind === 'tombstones') this.#tombstoneFetcher.onPartialResponse(records);
     if (pendingExchange?.kind !== 'session') return;
 
     const { session } = pendingExchange;
@@ -697,6 +708,10 @@ export class Core implements ReadView {
 
     const pendingExchange = this.#exchanges.onResponse(exchange, peer, lung, message);
     if (pendingExchange === null) return;
+    if (pendingExchange.kind === 'tombstones') {
+      this.#tombstoneFetcher.onResponse(message);
+      return;
+    }
 
     // A `missing` response carries the records that this node lacks, and the peer's version vector. That vector can
     // show that this node was restored from a backup. Check it before the merge, which brings back the lost writes and
@@ -756,6 +771,9 @@ export class Core implements ReadView {
         break;
       case 'repair':
         this.#repair.onRequestFinished();
+        break;
+      case 'tombstones':
+        this.#tombstoneFetcher.onResponse(null);
         break;
       case 'certificates':
         this.#recovery.onCertificateResponse(peer, lung, null);

@@ -31,6 +31,7 @@ import type { OfferedRecordsOutcome, SyncResponse, SyncRequest } from './sync/me
 import { RateLimiter } from './sync/rate-limiter.ts';
 import { Reconciler } from './sync/reconciler.ts';
 import { Recovery } from './sync/recovery.ts';
+import { TombstoneFetcher } from './sync/tombstone-fetcher.ts';
 import { RecordFilter } from './upkeep/record-filter.ts';
 import { SiblingLimiter } from './upkeep/sibling-limiter.ts';
 import { Expiries } from './upkeep/expiries.ts';
@@ -78,6 +79,8 @@ export interface WiredModules {
   readonly duplicateIdGuard: DuplicateIdGuard;
   /** Garbage-collects tombstones, which are the records of deletes and expiries. */
   readonly tombstones: TombstoneCollector;
+  /** Fetches the tombstones that other members have collected, and responds to such requests. */
+  readonly tombstoneFetcher: TombstoneFetcher;
   /** Deletes the records whose time-to-live has ended. */
   readonly expiries: Expiries;
   /** Fetches values from other members if the local copies are damaged. */
@@ -369,6 +372,15 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     policy,
   );
 
+  const tombstoneFetcher = new TombstoneFetcher({
+    step,
+    replica,
+    exchanges,
+    hasCaughtUp: () => initialSync.state === 'done' && recovery.hasMemberList,
+    listPeerIds: () => contact.listPeerIds(),
+    chooseLung: (id) => (contact.isNeighbour(id) && wasSeenRecently(id) ? reachability.chooseLung(id) : null),
+  });
+
   // The clock module supplies the median of the clocks in the cluster.
   const getAgreedWallMs = (): number | null => {
     const medianWallMs = clock.getClusterTimeMs();
@@ -428,6 +440,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     clock,
     duplicateIdGuard,
     tombstones,
+    tombstoneFetcher,
     expiries,
     repair,
     exchanges,

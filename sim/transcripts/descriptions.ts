@@ -8,6 +8,7 @@ import type { Input, WriteOutcome } from '../../node/protocol/inputs-effects.ts'
 import type { LatticeEvent, LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { getMessageRecords, type SyncResponse, type SyncRequest } from '../../node/protocol/sync/messages.ts';
+import { COLLECTED_ROOT } from '../../node/protocol/sync/tombstone-fetcher.ts';
 
 /** Returns the letter that stands for a node in a transcript. */
 export type NodeNameLookup = (id: NodeId) => string;
@@ -166,8 +167,10 @@ function describeMessage(message: SyncRequest | SyncResponse): string {
   const recordsText = formatCount(getMessageRecords(message).length, 'record');
   switch (message.type) {
     case 'delta':
+      if (message.root === COLLECTED_ROOT) return 'collected tombstones';
       return `delta, "this is what I have seen", with ${recordsText}`;
     case 'missing':
+      if (message.root === COLLECTED_ROOT) return formatCount(message.records.length, 'collected tombstone');
       return `missing, ${recordsText} that it had not seen`;
     case 'compare':
       return `compare, ${formatCount(message.subtrees.length, 'subtree')}`;

@@ -8,7 +8,7 @@
  *
  * If there are too many collected tombstones, in total or for one key, the oldest are forgotten for good.
  */
-import type { RecordId } from '../ids.ts';
+import type { NodeId, RecordId } from '../ids.ts';
 import {
   FORGET_FRACTION,
   MAX_MEAN_TOMBSTONE_BYTES,
@@ -18,7 +18,8 @@ import {
 } from './options.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
-import type { SignedRecord } from './record.ts';
+import type { Dot, SignedRecord } from './record.ts';
+import { VersionVector } from './version-vector.ts';
 import type { StoredRecord } from './write.ts';
 
 const NO_TOMBSTONES: readonly SignedRecord[] = [];
@@ -31,6 +32,8 @@ export class CollectedTombstones {
   #store: RecordStore | null = null;
   /** The same tombstones in the order of their serial numbers, which is oldest first. */
   readonly #list = new TombstoneList();
+  /** For each author, the highest sequence number of a tombstone that was added. */
+  readonly #lastSequenceByAuthor = new Map<NodeId, number>();
   /** The last serial number of the batch of old tombstones that is being forgotten. It is -1 before the first batch. */
   #batchEndSerial = -1;
   /** The timestamp of the newest tombstone that was forgotten, in ms since the epoch. It is 0 if none was forgotten. */
@@ -72,12 +75,43 @@ export class CollectedTombstones {
     return tombstones;
   }
 
+  /**
+   * Returns one range of dots for each author, which reaches from the author's first tombstone to its last. Once
+   * tombstones have been forgotten, the ranges begin at 1, because there is no room for earlier tombstones.
+   */
+  computeDotSpan(): VersionVector {
+    const span = new VersionVector();
+    for (const [author, lastSequence] of this.#lastSequenceByAuthor) {
+      const firstSequence = this.#store?.liveDots.findFirstSequence(author, 1, lastSequence) ?? -1;
+      if (firstSequence < 0) {
+        this.#lastSequenceByAuthor.delete(author);
+        continue;
+      }
+
+      const from = this.newestForgottenWallMs > 0 ? 1 : firstSequence;
+      span.join(VersionVector.fromRange(author, from, lastSequence));
+    }
+    return span;
+  }
+
+  /** Yields those dots of the vector that belong to a collected tombstone, beginning after the cursor. */
+  iterateLiveDots(vector: VersionVector, cursor: Dot | null): Iterable<Dot> {
+    return this.#store?.liveDots.iterateWithinVector(vector, cursor) ?? [];
+  }
+
+  getRecordsByDot(dot: Dot): readonly SignedRecord[] {
+    return this.#store?.getRecordsByDot(dot) ?? NO_TOMBSTONES;
+  }
+
   add(serial: number, tombstone: SignedRecord): void {
     this.#store ??= new RecordStore(this.#hashSecret);
     if (this.#store.has(tombstone.id)) return;
 
     this.#store.put(serial, tombstone);
     this.#list.add(serial, tombstone.stamp.wallMs, tombstone.id);
+
+    const { author, sequence } = tombstone.dot;
+    this.#lastSequenceByAuthor.set(author, Math.max(sequence, this.#lastSequenceByAuthor.get(author) ?? 0));
   }
 
   /** Removes a tombstone and returns its serial number, or returns null if the tombstone is not in this store. */

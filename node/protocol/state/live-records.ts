@@ -271,7 +271,11 @@ export class LiveRecords {
   markCollected(tombstone: SignedRecord): void {
     always(tombstone.value === null, 'only tombstones are collected');
     this.remove(tombstone);
+    this.addCollected(tombstone);
+  }
 
+  /** Works like `markCollected` for a tombstone that is neither live nor collected on this node. */
+  addCollected(tombstone: SignedRecord): void {
     this.#lastSerial += 1;
     this.collectedTombstones.add(this.#lastSerial, tombstone);
     this.#changes.put({ serial: this.#lastSerial, record: toCollectedForm(tombstone) });
@@ -394,7 +398,7 @@ export class LiveRecords {
    */
   *load(
     records: Iterable<LoadedRecord>,
-    onRecordLoaded: (reader: StoredFormReader) => void,
+    onRecordLoaded: (reader: StoredFormReader, isLive: boolean) => void,
     mergeSibling: (record: SignedRecord) => readonly SignedRecord[] | null,
   ): CooperativeTask<void> {
     const trieLoader = new TrieLoader(this.#trie);
@@ -405,7 +409,7 @@ export class LiveRecords {
       const collectedTombstone = reader.collectedTombstone;
       if (collectedTombstone === null) this.#loadLiveRecord(serial, reader, trieLoader);
       else this.#loadCollectedTombstone(serial, collectedTombstone);
-      onRecordLoaded(reader);
+      onRecordLoaded(reader, collectedTombstone === null);
 
       processedCount += 1;
       if (processedCount % RECORDS_PER_LOAD_BATCH === 0) yield;

@@ -81,6 +81,8 @@ export class ReplacementChecker {
     }
 
     const isTombstoneItself = tombstone.id === record.id;
+    // A tombstone that was fetched as collected is not in the vector yet, and its sender would keep sending it.
+    if (isTombstoneItself) this.#seenDots.add(record.dot);
     if (isTombstoneItself && !this.#hidesLiveValue(record)) return true;
 
     this.#restoreTombstone(tombstone);

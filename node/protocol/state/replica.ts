@@ -56,7 +56,7 @@ import {
 } from './key-range.ts';
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { RecordBodies, isBodyAvailable } from './memory/record-bodies.ts';
-import { isExcessSibling, claimsToReplace, mergeKey, MAX_SIBLINGS } from './merge.ts';
+import { isExcessSibling, claimsToReplace, compareRecords, mergeKey, MAX_SIBLINGS } from './merge.ts';
 import { selectDotsToStore, type CurrentMetadata, type ReplicaMetadata } from './metadata.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
@@ -254,10 +254,10 @@ export class Replica {
     // the vector is too large to encode (see `VersionVector.write`).
     if (metadata !== null) this.addHistory(metadata);
 
-    const onRecordLoaded = (record: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
+    const onRecordLoaded = (record: Pick<SignedRecord, 'dot' | 'stamp'>, isLive: boolean): void => {
       this.#clock = advanceClock(this.#clock, record.stamp, IGNORE_WALL_CLOCK);
       this.#sequence.observeDot(record.dot);
-      this.#vector.add(record.dot);
+      if (isLive) this.#vector.add(record.dot);
     };
     // Handles a stored record whose key has other records. Returns the records that it replaces, or null if it does not
     // become live.
@@ -437,6 +437,26 @@ export class Replica {
   }
 
   /**
+   * Keeps a tombstone that another member has collected. This changes no live record, so a tombstone that would affect
+   * one is left to anti-entropy. The dot is not added to the version vector, where such dots would cause many gaps.
+   */
+  addCollectedTombstone(tombstone: VerifiedRecord, wallMs: number): void {
+    const isKnown = this.collectedTombstones.getByKey(tombstone.key).some(({ id }) => id === tombstone.id);
+    const isUnrelatedToLiveRecords = this.#getLiveStubs(tombstone.key).every(
+      (record) =>
+        compareRecords(record, tombstone) > 0 &&
+        !claimsToReplace(record, tombstone) &&
+        !claimsToReplace(tombstone, record),
+    );
+    if (isKnown || !isUnrelatedToLiveRecords || this.#isTooFarAhead(tombstone.stamp, wallMs)) return;
+
+    // Later writes of the key must be able to replace the tombstone.
+    this.#sequence.observeRecord(tombstone, wallMs);
+    this.#clock = advanceClock(this.#clock, tombstone.stamp, wallMs);
+    this.#live.addCollected(tombstone);
+  }
+
+  /**
    * Ends a conflict that has too many siblings, by writing the winner again as a record that replaces all of them.
    *
    * @returns The new record, or null if the key does not have too many siblings or the winner's bytes were lost.
@@ -596,7 +616,15 @@ export class Replica {
   }
 
   get collectedTombstones(): Readonly<
-    Pick<LiveRecords['collectedTombstones'], 'getByKey' | 'listAfter' | 'newestForgottenWallMs'>
+    Pick<
+      LiveRecords['collectedTombstones'],
+      | 'getByKey'
+      | 'listAfter'
+      | 'newestForgottenWallMs'
+      | 'computeDotSpan'
+      | 'iterateLiveDots'
+      | 'getRecordsByDot'
+    >
   > {
     return this.#live.collectedTombstones;
   }

@@ -163,7 +163,7 @@ interface PageFilter {
  * @param after The dot at which the previous page ended, or null for the first page.
  */
 export function readDeltaPage(
-  replica: Replica,
+  replica: Pick<Replica, 'iterateLiveDots' | 'getRecordsByDot'>,
   missingDots: VersionVector,
   after: Dot | null,
   { maxBytes, maxRecords }: DeltaPageLimits,

@@ -27,6 +27,8 @@ export type RequestPurpose =
   | { readonly kind: 'ack' }
   /** The request fetches records whose bytes the local store has lost. */
   | { readonly kind: 'repair' }
+  /** The request fetches the tombstones that a member has collected. */
+  | { readonly kind: 'tombstones' }
   /** The request fetches the membership certificates, because this node has lost its member list. */
   | { readonly kind: 'certificates' };
 
