@@ -404,7 +404,7 @@ export class ChainStore {
     if (storedCheckpoints.some((checkpoint) => checkpoint.name > name)) return 'behind';
 
     const isMissing = !storedCheckpoints.some((checkpoint) => checkpoint.text === text);
-    if (isNew || isMissing) await this.storeCheckpointParts(state, signedCheckpoint, minCopies);
+    if (isNew || isMissing) await this.#storeCheckpointParts(name, text, minCopies);
 
     const nameKey = this.#toKey(this.#ownSite, 'entry/checkpoint');
     if (!isNew) {
@@ -420,17 +420,18 @@ export class ChainStore {
     return 'kept';
   }
 
-  /** Stores a checkpoint of our chain on at least `minCopies` nodes, and removes nothing. */
-  storeCheckpointParts(
+  /** Stores a checkpoint of our chain and its name on at least `minCopies` nodes, and removes nothing. */
+  async spreadCheckpoint(
     state: SiteState,
     signedCheckpoint: SignedStatement,
     minCopies: number,
   ): Promise<void> {
-    const parts = splitCheckpoint(getCheckpointName(state), JSON.stringify(signedCheckpoint));
-    return this.#nodes.sendToAnyNode((client) => storeInPool(client, this.#checkpointPool, parts, minCopies));
+    const name = getCheckpointName(state);
+    await this.#storeCheckpointParts(name, JSON.stringify(signedCheckpoint), minCopies);
+    await this.#nodes.sendToAnyNode((client) => this.#raiseCheckpointName(client, name, minCopies));
   }
 
-  /** Makes sure that this node has a checkpoint of our chain, and removes nothing. */
+  /** Makes sure that this node has a checkpoint of our chain and its name, and removes nothing. */
   storeCheckpointAtNode(
     client: LatticeClient,
     state: SiteState,
@@ -443,6 +444,7 @@ export class ChainStore {
       const storedCheckpoints = await this.#readCheckpoints(client, this.#ownSite, name);
       const isMissing = !storedCheckpoints.some((checkpoint) => checkpoint.text === text);
       if (isMissing) await storeInPool(client, this.#checkpointPool, splitCheckpoint(name, text), 1);
+      await this.#raiseCheckpointName(client, name, 1);
     });
   }
 
@@ -483,6 +485,26 @@ export class ChainStore {
       );
     });
     return { lost, contested };
+  }
+
+  #storeCheckpointParts(name: string, text: string, minCopies: number): Promise<void> {
+    const parts = splitCheckpoint(name, text);
+    return this.#nodes.sendToAnyNode((client) => storeInPool(client, this.#checkpointPool, parts, minCopies));
+  }
+
+  /**
+   * Gets this name of a checkpoint, or a newer name that the node has, onto `minCopies` nodes. Without the name, a
+   * reader would take a gap before the checkpoint for the end of the chain.
+   */
+  async #raiseCheckpointName(client: LatticeClient, name: string, minCopies: number): Promise<void> {
+    const key = this.#toKey(this.#ownSite, 'entry/checkpoint');
+    const stored = await client.get(key);
+    const storedValues = stored === null ? [] : [stored, ...stored.siblings].map(({ value }) => value);
+    const newestName = selectNewestName([name, ...storedValues]);
+    if (minCopies === 1 && storedValues.includes(newestName)) return;
+
+    const condition = stored === null ? ({ ifNoneMatch: '*' } as const) : { ifMatch: stored.version };
+    await client.put(key, newestName, { w: minCopies, ...condition });
   }
 
   /** Reads the registers of all witnesses from every node. Replication gives each node copies of them. */

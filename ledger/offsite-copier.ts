@@ -329,7 +329,7 @@ export class OffsiteCopier {
     return {
       pageSize: MAX_CONCURRENT_WRITES,
       copyCheckpoint: async ({ state, statement }) =>
-        chainStore.storeCheckpointParts(state, statement, await requireCopyCount()),
+        chainStore.spreadCheckpoint(state, statement, await requireCopyCount()),
       copyEntries: async (entries) => {
         const copyCount = await requireCopyCount();
         await Promise.all(entries.map((entry) => chainStore.publish(entry, copyCount)));

@@ -56,7 +56,8 @@ for (const network of CONNECTED_NETWORKS) {
     itInVirtualTime('saves what it has paid in a long cut, including a checkpoint', async () => {
       const sites = await startLagging();
       connect(sites, 'cut off');
-      await payUntilForgotten(sites.north, 8);
+      // The gap is so wide that a reader finds the later entries only through the checkpoint's name.
+      await payUntilForgotten(sites.north, 14);
       const duringCut = await pay(sites.north);
       expect(duringCut).toMatchObject(SITE_ONLY);
 
