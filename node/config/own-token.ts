@@ -13,7 +13,7 @@ import type { Config } from './config.ts';
 import { realFileSystem } from './exposure.ts';
 import { readSecret } from './secrets.ts';
 
-export const OWN_TOKEN_FILE = 'api.token';
+const OWN_TOKEN_FILE = 'api.token';
 const TOKEN_BYTES = 32;
 const OWNER_READ_WRITE = 0o600;
 
