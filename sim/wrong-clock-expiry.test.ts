@@ -62,6 +62,31 @@ describe.each([
     expectLifetime(TTL_MS - 10_000, laterOffsetMs === 0 ? 5_000 : 8_000);
   });
 
+  it('gives a value its whole time-to-live although it restarts before it reaches a member', () => {
+    const { world, a, pass, expectLifetime } = startWithSlowHostCutOff(3, lagMs);
+    write(a, { ttlMs: TTL_MS });
+    pass(2_000);
+    a.kill();
+    a.start();
+    pass(3_000);
+
+    world.decideDelivery = () => 'pass';
+    pass(5_000);
+
+    expectLifetime(TTL_MS - 10_000, 8_000);
+  });
+
+  it('gives a value its whole time-to-live although a minority shares its wrong clock', () => {
+    const { world, a, pass, expectLifetime } = startWithSlowHostCutOff(5, lagMs, 2);
+    write(a, { ttlMs: TTL_MS });
+    pass(5_000);
+
+    world.decideDelivery = () => 'pass';
+    pass(5_000);
+
+    expectLifetime(TTL_MS - 10_000, 8_000);
+  });
+
   it('leaves an explicit expiry time as it is', () => {
     const { world, hosts, a, pass } = startWithSlowHostCutOff(3, lagMs);
     const expiresAt = a.getWallClockMs() + 2 * HOUR_MS;
@@ -92,14 +117,20 @@ function write(host: Host, expiry: { readonly ttlMs: number } | { readonly expir
   host.write([{ key: 'key', value: '1', ...expiry }], ({ ok }) => expect(ok).toBe(true));
 }
 
-/** The first host restarts with a slow clock, and reaches nobody. */
-function startWithSlowHostCutOff(hostCount: number, lagMs: number): ReturnType<typeof startCluster> {
+/** The first hosts restart with slow clocks, and reach only each other. */
+function startWithSlowHostCutOff(
+  hostCount: number,
+  lagMs: number,
+  slowCount = 1,
+): ReturnType<typeof startCluster> {
   const cluster = startCluster(hostCount);
-  const { world, a, pass } = cluster;
-  a.kill();
-  world.decideDelivery = (from, to) => (from === a.number || to === a.number ? 'drop' : 'pass');
-  a.clockOffsetMs = -lagMs;
-  a.start();
+  const { world, hosts, pass } = cluster;
+  world.decideDelivery = (from, to) => (from < slowCount === to < slowCount ? 'pass' : 'drop');
+  for (const host of hosts.slice(0, slowCount)) {
+    host.kill();
+    host.clockOffsetMs = -lagMs;
+    host.start();
+  }
   // A node whose records are ahead of its clock refuses writes for a while.
   pass(35_000);
   return cluster;

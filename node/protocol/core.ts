@@ -282,7 +282,7 @@ export class Core implements ReadView {
     this.#recovery.checkForNewcomer(isJoining ?? false);
     this.#initialSync.start(loss, isJoining);
     this.#unconfirmedWrites.start(confirmedSequence);
-    this.#expiries.start();
+    this.#expiries.start(confirmedSequence);
     this.#mode.start();
     this.#lastReportedRoot = this.#replica.getRoot();
     this.#contact.timerScheduler.start();

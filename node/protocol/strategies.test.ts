@@ -10,6 +10,7 @@ import type { VerifiedRecord } from './state/record.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { VersionVector } from './state/version-vector.ts';
 import { getMessageRecords, type SyncResponse, type SyncRequest } from './sync/messages.ts';
+import { COLLECTED_ROOT } from './sync/tombstone-fetcher.ts';
 
 const START = 1_767_225_600_000;
 const OTHER_ROOT = 'a'.repeat(64) as Digest;
@@ -300,11 +301,13 @@ class Pair {
       case 'send-request': {
         const { lung, exchange, message } = effect;
         const peer = this.#id(other);
-        this.asked.push({ from: core, request: message });
+        // The requests for collected tombstones are not part of a session.
+        const isSessionRequest = message.root !== COLLECTED_ROOT;
+        if (isSessionRequest) this.asked.push({ from: core, request: message });
         const lost = (): void =>
           later(core, { type: 'request-failed', peer, lung, exchange, reason: 'timeout' }, 500);
         if (this.mute === core) return lost();
-        const forced = core === 0 ? this.answerOf(message) : null;
+        const forced = core === 0 && isSessionRequest ? this.answerOf(message) : null;
         if (forced === 'never') return lost();
         const reply = forced ?? this.ask(other, message as SyncRequest<VerifiedRecord>);
         this.carried += getMessageRecords(message).length + getMessageRecords(reply).length;

@@ -198,6 +198,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       step,
       replica,
       hasMembers: () => members.size > 0,
+      countMembers: () => members.size + 1,
       // Only members vote on the correct time. If there are none, all peers vote.
       canVote: (id) => members.size === 0 || members.has(id),
       areWritesStopped: () => duplicateIdGuard.writeStopReason !== null || initialSync.isHealing,
@@ -401,7 +402,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     replica,
     getClusterTimeMs: getAgreedWallMs,
     clockJumpMs: dependencies.clockJumpMs ?? 0,
-    hasComparedClocks: () => clock.hasBeenCompared,
+    getClockComparison: () => clock.comparison,
     listOnlineMembers: listLiveMembers,
     canSign: () => duplicateIdGuard.writeStopReason === null && !initialSync.isHealing && roster.isMember,
     canWrite: () => canWrite() && roster.isMember,

@@ -137,6 +137,33 @@ describe('what shows that a record was replaced', () => {
   });
 });
 
+describe('a value that arrives after a tombstone with a later timestamp was collected', () => {
+  const lateDeletion = testRecord({
+    author: ada,
+    value: null,
+    sequence: 2,
+    context: [value.dot],
+    stamp: at(200_000),
+  });
+
+  it.each([
+    ['loses if it replaces the deleted value', [value.dot], 199_000, null],
+    ['loses if it is older than any skew explains', [], 2_000, null],
+    ['wins if it may have been written after the delete', [], 199_000, '"new"'],
+  ])('%s', (_title, context, wallMs, winner) => {
+    const replica = replicaOf();
+    for (const record of [value, lateDeletion]) replica.merge(record, 300_000);
+    replica.collectTombstones(replica.lastSerial, Infinity, 1);
+
+    replica.merge(
+      testRecord({ author: testIdentity(3), value: '"new"', context, stamp: at(wallMs) }),
+      300_000,
+    );
+
+    expect(replica.get(value.key)?.winner.value).toBe(winner);
+  });
+});
+
 /** A deleted value, whose tombstone is forgotten, comes back with an old backup. */
 describe('a value that others say was deleted, without a proof', () => {
   it.each([

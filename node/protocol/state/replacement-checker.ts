@@ -19,6 +19,7 @@
  * - A tombstone *hides* a live value if the key would have that value without the tombstone.
  */
 import type { RecordId } from '../ids.ts';
+import { isTooFarAhead } from './clock.ts';
 import { MAX_TOMBSTONE_CONTEXT_RANGES } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
 import { compareRecords, hidesValue, isCovered, claimsToReplace } from './merge.ts';
@@ -122,11 +123,19 @@ export class ReplacementChecker {
    * Makes a collected tombstone live again if it wins against all live records of its key. Call this after a merge.
    * A value that was written concurrently with a delete then loses, however late it arrives.
    *
-   * @param isTooFarAhead Recognises a tombstone from a clock that was wrong, which must not hide later writes.
+   * A node that lacks the tombstone may also write the key after the delete, with a clock that is a little behind. The
+   * value must therefore replace something that the tombstone replaces, or be older than any skew can explain.
+   *
+   * @param maxLeadMs How far a clock may be from the median of all clocks.
    */
-  reviveWinningTombstone(key: string, isTooFarAhead: (tombstone: SignedRecord) => boolean): void {
+  reviveWinningTombstone(merged: SignedRecord, wallMs: number, maxLeadMs: number): void {
+    const { key } = merged;
     const [tombstone] = this.#live.collectedTombstones.getByKey(key);
-    if (tombstone === undefined || isTooFarAhead(tombstone)) return;
+    // A tombstone from a clock that was far ahead must not hide later writes.
+    if (tombstone === undefined || isTooFarAhead(tombstone.stamp, wallMs, maxLeadMs)) return;
+
+    const isClearlyOlder = tombstone.stamp.wallMs - merged.stamp.wallMs > 2 * maxLeadMs;
+    if (!isClearlyOlder && !doContextsOverlap(merged, tombstone)) return;
 
     const winsAgainstAll = this.#live.records
       .getLiveRecordsOrStubs(key)
@@ -216,6 +225,14 @@ export class ReplacementChecker {
   #hidesLiveValue(record: SignedRecord): boolean {
     return record.value === null && hidesValue(record, this.#live.records.getLiveRecordsOrStubs(record.key));
   }
+}
+
+function doContextsOverlap(first: SignedRecord, second: SignedRecord): boolean {
+  return first.context.some((a) =>
+    second.context.some(
+      (b) => a.author === b.author && (a.after ?? 0) < b.sequence && (b.after ?? 0) < a.sequence,
+    ),
+  );
 }
 
 /**

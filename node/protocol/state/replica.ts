@@ -381,9 +381,7 @@ export class Replica {
       ? this.#addFirstOfKey(record, wallMs)
       : this.#mergeWithLiveRecords(record, recordsWithSameDot, wallMs);
     if (outcome === 'fresh')
-      this.replacementChecker.reviveWinningTombstone(record.key, ({ stamp }) =>
-        this.#isTooFarAhead(stamp, wallMs),
-      );
+      this.replacementChecker.reviveWinningTombstone(record, wallMs, this.#options.maxTimestampLeadMs);
     return outcome;
   }
 

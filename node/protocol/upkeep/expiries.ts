@@ -11,8 +11,8 @@
  * the monotonic clock, which measures how long the value has been on this node. The monotonic clock protects a sole
  * member, and a cluster whose clocks all jump together.
  *
- * A node that has not yet compared its clock with a peer's accepts a TTL, but the expiry time is provisional. If the
- * first comparison shows that the clock was behind, the node writes the value again with a later expiry time.
+ * A node that has not yet compared its clock with a majority accepts a TTL, but the expiry time is provisional. If a
+ * comparison shows that the clock was behind, the node writes the value again with a later expiry time.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -29,6 +29,7 @@ import {
   EXPIRY_TURN_MS,
   MAX_EXPIRY_TURNS,
 } from './options.ts';
+import type { ClockComparison } from './own-clock.ts';
 
 export interface ExpiriesDependencies {
   /** The current step of the protocol. `step.wallMs` is the wall-clock time, and `step.now` is the monotonic time. */
@@ -43,14 +44,19 @@ export interface ExpiriesDependencies {
    * but none of them has reported its clock yet.
    */
   readonly getClusterTimeMs: () => number | null;
-  /** Whether `getClusterTimeMs` has included the clock of another node since this node's start. */
-  readonly hasComparedClocks: () => boolean;
+  /** How well `getClusterTimeMs` has been confirmed since this node's start. */
+  readonly getClockComparison: () => ClockComparison;
   /** Returns the other members that are online. */
   readonly listOnlineMembers: () => readonly NodeId[];
   /** Whether this node accepts writes, and the other members accept its records. */
   readonly canWrite: () => boolean;
   /** Like `canWrite`, but also true while this node's clock is wrong. */
   readonly canSign: () => boolean;
+}
+
+interface Correction {
+  readonly id: RecordId;
+  readonly delayMs: number;
 }
 
 /** A deadline that the wall clocks have passed too early. Its own `expiresAtMs` is a time on the monotonic clock. */
@@ -73,15 +79,22 @@ export class Expiries {
   readonly #deferredDeadlines = new DeadlineHeap<DeferredDeadline>();
   /** The deadlines that come from a TTL and a clock that was not yet compared. They vanish with their records. */
   readonly #provisionalDeadlines = new WeakSet<Deadline>();
-  /** The provisional deadlines that remain to be corrected, or null before the first comparison of clocks. */
-  #pendingCorrections: { readonly id: RecordId; readonly delayMs: number }[] | null = null;
+  /** The corrections that remain to be written, with the most urgent last. */
+  #pendingCorrections: Correction[] = [];
+  /** The cluster's time minus the monotonic time when the corrections were last planned. */
+  #plannedOffsetMs = -Infinity;
+  /** True once a majority has confirmed the cluster's time. No expiry time is provisional after that. */
+  #isTimeConfirmed = false;
+  /** This node's stored records up to this sequence number were on a majority before the start. */
+  #confirmedSequence = 0;
 
   constructor(dependencies: ExpiriesDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** Call this once, after the store has been loaded. */
-  start(): void {
+  start(confirmedSequence: number): void {
+    this.#confirmedSequence = confirmedSequence;
     const { step, clockJumpMs } = this.#dependencies;
     this.#startReading = { wallMs: step.wallMs - clockJumpMs, monotonicMs: step.now };
   }
@@ -110,7 +123,7 @@ export class Expiries {
 
   /** Call this after a client's write, with its original entries and its new records. */
   onWritten(entries: readonly WriteEntry[], records: readonly SignedRecord[]): void {
-    if (this.#pendingCorrections !== null) return;
+    if (this.#isTimeConfirmed) return;
 
     const ttlByKey = new Map(entries.map(({ key, ttlMs }) => [key, ttlMs]));
     for (const { id, key } of records) {
@@ -125,10 +138,17 @@ export class Expiries {
    * @returns The rewritten values, which the caller must replicate like other writes.
    */
   correctProvisionalExpiries(): readonly SignedRecord[] {
-    const { step, replica, hasComparedClocks, canSign } = this.#dependencies;
-    if (!hasComparedClocks() || !canSign()) return [];
+    const { step, replica, getClockComparison, getClusterTimeMs, canSign } = this.#dependencies;
+    const comparison = getClockComparison();
+    if (comparison === 'none' || !canSign()) return [];
 
-    this.#pendingCorrections ??= this.#planCorrections();
+    const offsetMs = (getClusterTimeMs() ?? 0) - step.now;
+    if (!this.#isTimeConfirmed && offsetMs > this.#plannedOffsetMs + MAX_UNCORRECTED_LAG_MS) {
+      this.#plannedOffsetMs = offsetMs;
+      this.#pendingCorrections = this.#planCorrections(offsetMs);
+    }
+    this.#isTimeConfirmed = comparison === 'majority';
+
     return this.#pendingCorrections
       .splice(-MAX_EXPIRIES_PER_TICK)
       .flatMap(({ id, delayMs }) => replica.postponeExpiry(id, delayMs, step.wallMs) ?? []);
@@ -247,23 +267,39 @@ export class Expiries {
     }
   }
 
-  /** Lists the provisional deadlines that come from a clock that was behind, with the earliest deadline last. */
-  #planCorrections(): { readonly id: RecordId; readonly delayMs: number }[] {
-    const { step, replica, getClusterTimeMs } = this.#dependencies;
-    const clusterTimeMs = getClusterTimeMs() ?? 0;
-
+  /**
+   * Lists the provisional deadlines that come from a clock that was behind, with the earliest deadline last.
+   *
+   * @param clusterOffsetMs The cluster's time minus the monotonic time.
+   */
+  #planCorrections(clusterOffsetMs: number): Correction[] {
+    const { replica } = this.#dependencies;
     const deferredDeadlines = Array.from(this.#deferredDeadlines, ({ original }) => original);
-    const deadlines = [...replica.deadlines.own, ...deferredDeadlines]
-      .filter((deadline) => this.#provisionalDeadlines.has(deadline))
+
+    return [...replica.deadlines.own, ...deferredDeadlines]
+      .flatMap((deadline) => {
+        const delayMs = Math.ceil(this.#computeLagMs(deadline, clusterOffsetMs));
+        return delayMs > MAX_UNCORRECTED_LAG_MS ? [{ ...deadline, delayMs }] : [];
+      })
       .toSorted((a, b) => b.expiresAtMs - a.expiresAtMs);
+  }
 
-    return deadlines.flatMap(({ id, arrival }) => {
-      if (arrival === undefined) return [];
+  /** Returns by how much a provisional expiry time is too early, or 0 if the expiry time is not provisional. */
+  #computeLagMs(deadline: Deadline, clusterOffsetMs: number): number {
+    const { self, replica } = this.#dependencies;
+    const reading = deadline.arrival ?? this.#startReading;
+    if (reading === null) return 0;
 
-      const trueWriteTimeMs = clusterTimeMs - (step.now - arrival.monotonicMs);
-      const lagMs = Math.ceil(trueWriteTimeMs - arrival.wallMs);
-      return lagMs > MAX_UNCORRECTED_LAG_MS ? [{ id, delayMs: lagMs }] : [];
-    });
+    const trueTimeMs = clusterOffsetMs + reading.monotonicMs;
+    const lagMs = trueTimeMs - reading.wallMs;
+    if (lagMs <= MAX_UNCORRECTED_LAG_MS) return 0;
+    if (deadline.arrival !== undefined) return this.#provisionalDeadlines.has(deadline) ? lagMs : 0;
+
+    // A stored value that has reached no majority is assumed to come from the same wrong clock as this node's start. If
+    // that is not so, the value still gets no more than its whole lifetime from the start.
+    const record = replica.findRecord(deadline.id, 'stub');
+    const isUnconfirmed = record?.dot.author === self && record.dot.sequence > this.#confirmedSequence;
+    return isUnconfirmed ? Math.min(lagMs, trueTimeMs - record.stamp.wallMs) : 0;
   }
 
   #hasValuesWithTtl(): boolean {

@@ -31,11 +31,16 @@ export interface OwnClockDependencies {
   readonly replica: Replica;
   /** Whether this node has met other members, even if they are offline now. */
   readonly hasMembers: () => boolean;
+  /** The number of members, including this node. */
+  readonly countMembers: () => number;
   /** Whether this peer's clock counts when the local clock is evaluated. */
   readonly canVote: (id: NodeId) => boolean;
   /** Whether this node accepts no writes, for a reason other than its clock. */
   readonly areWritesStopped: () => boolean;
 }
+
+/** Whether the median has included the clock of a peer and, if so, how many of the members agreed with it. */
+export type ClockComparison = 'none' | 'minority' | 'majority';
 
 /** A reading of a wall clock, in a form that stays valid as time passes. */
 interface ClockReading {
@@ -68,7 +73,7 @@ export class OwnClock {
   /** When this node rewrites its own records that have future timestamps, or null if there are none. */
   #rewriteDueAt: number | null = null;
   #isTied = false;
-  #hasBeenCompared = false;
+  #comparison: ClockComparison = 'none';
 
   /** @param maxSkewMs How far clocks may differ. A node refuses a timestamp that is further ahead of its clock. */
   constructor(dependencies: OwnClockDependencies, options: UpkeepOptions, maxSkewMs: number) {
@@ -138,7 +143,7 @@ export class OwnClock {
     this.#setVerdict(evaluateClock(peerOffsetsMs, this.#maxSkewMs));
     const medianWallMs = step.wallMs - this.#verdict.offsetMs;
     this.#clusterTimeOffsetMs = medianWallMs - step.now;
-    this.#hasBeenCompared ||= peerOffsetsMs.length > 0 && !this.#isTied;
+    if (peerOffsetsMs.length > 0 && !this.#isTied) this.#recordComparison(peerOffsetsMs);
     return this.#repairTimestamps(isConfirmed);
   }
 
@@ -147,9 +152,9 @@ export class OwnClock {
     return this.#isTied;
   }
 
-  /** Whether any evaluation since this node's start has included the clock of a peer, and has not ended in a tie. */
-  get hasBeenCompared(): boolean {
-    return this.#hasBeenCompared;
+  /** The best comparison since this node's start. A tie does not count. */
+  get comparison(): ClockComparison {
+    return this.#comparison;
   }
 
   /**
@@ -172,6 +177,15 @@ export class OwnClock {
   evaluateIfNeeded(): readonly SignedRecord[] {
     const mayHaveChanged = this.#isTied || this.#getTimestampLeadMs() > this.#maxSkewMs;
     return mayHaveChanged ? this.evaluate() : [];
+  }
+
+  #recordComparison(peerOffsetsMs: readonly number[]): void {
+    if (this.#comparison === 'majority') return;
+
+    const agreesWithMedian = (offsetMs: number): boolean =>
+      Math.abs(offsetMs + this.#verdict.offsetMs) <= CLOCK_JUMP_THRESHOLD_MS;
+    const agreeingCount = [0, ...peerOffsetsMs].filter(agreesWithMedian).length;
+    this.#comparison = 2 * agreeingCount > this.#dependencies.countMembers() ? 'majority' : 'minority';
   }
 
   /** Returns how far each peer's clock is ahead of the local clock, for the peers that have reported recently. */
