@@ -184,7 +184,7 @@ export const EXPIRY_CORRECTION_WAIT_MS = 3_000;
  * An expiry time is not corrected if the author's clock was at most this far behind, because a correction changes the
  * value's version. No other member expires a value sooner than one turn after its time.
  */
-export const MAX_UNCORRECTED_LAG_MS = EXPIRY_TURN_MS;
+export const MAX_UNCORRECTED_LAG_MS = 1_000;
 /** The most turns that a node waits. The limit matters if a malicious member invents many members. An estimate. */
 export const MAX_EXPIRY_TURNS = 16;
 /** How many values are expired in one tick. This took 25 ms on a busy machine. Raising it delays heartbeats. */
