@@ -10,6 +10,7 @@ import { hasArchiveFiles } from './archive.ts';
 import { readArchivedContinuation } from './branches.ts';
 import { ChainStore } from './chain-store.ts';
 import type { ConfigDirectory } from './config-directory.ts';
+import { listOutsideNodes } from './core/offsite.ts';
 import { MAX_WITNESSES, MIN_WITNESSES, type Fence } from './core/schema.ts';
 import { findFence, getQuorumSize, type SiteState } from './core/state.ts';
 import { fetchContacts, fetchIdentity, NodeClients } from './node-clients.ts';
@@ -31,10 +32,16 @@ export interface TakeoverDependencies {
  * The findings that the operator may overrule:
  *
  * - `running-witnesses`: Most of the site's witnesses are in contact with the other nodes.
+ * - `missing-nodes`: A node outside the site is out of reach, and may have the only copy of its last payments.
  * - `other-takeover`: A takeover with another key has begun.
  * - `later-checkpoint`: The nodes know of later entries, but no source has all of them.
  */
-export const IGNORABLE_PRECONDITIONS = ['running-witnesses', 'other-takeover', 'later-checkpoint'] as const;
+export const IGNORABLE_PRECONDITIONS = [
+  'running-witnesses',
+  'missing-nodes',
+  'other-takeover',
+  'later-checkpoint',
+] as const;
 
 export interface TakeoverOptions {
   /** The name of the lost site. */
@@ -115,6 +122,12 @@ export async function planTakeover(
   const isFenced = fences.length > 0 || (await chainStore.hasClosedRegister(state));
   const mayBeRunning = isFenced || options.ignoredPreconditions.includes('running-witnesses');
   if (!mayBeRunning) await retryBriefly(() => checkWitnessesAreLost(state, options));
+
+  if (!isFenced && !options.ignoredPreconditions.includes('missing-nodes')) {
+    const otherStates = states.filter((otherState) => otherState !== state);
+    const outsideNodes = listOutsideNodes(signer.genesis, state, otherStates);
+    await retryBriefly(() => checkOutsideNodesAreLive(outsideNodes, options));
+  }
 
   const knownSiteNames = states.map(({ site }) => site);
   const otherSiteNames = [...knownSiteNames, ...addedSiteNames].filter((name) => name !== state.site);
@@ -217,10 +230,7 @@ async function checkWitnessesAreLost(
   { site, witnesses }: SiteState,
   { nodes }: TakeoverOptions,
 ): Promise<void> {
-  const contactsPerNode = await Promise.all(
-    nodes.urls.map((url) => fetchContacts(url, nodes.token, nodes.fetch)),
-  );
-  const liveIds = new Set(contactsPerNode.flatMap((contacts) => contacts.liveIds));
+  const liveIds = await fetchLiveIds(nodes);
   const liveCount = witnesses.filter((witness) => liveIds.has(witness)).length;
   if (liveCount < getQuorumSize(witnesses.length)) return;
 
@@ -229,6 +239,27 @@ async function checkWitnessesAreLost(
       'Check --site. If only its processes have failed, start them again. If their key is lost too, add ' +
       '`--ignore running-witnesses`.',
   );
+}
+
+/** A receipt without the mark `site_only` promises one copy outside the site, which may be on any of these nodes. */
+async function checkOutsideNodesAreLive(
+  outsideNodes: readonly string[],
+  { site, nodes }: TakeoverOptions,
+): Promise<void> {
+  const liveIds = await fetchLiveIds(nodes);
+  const missingNodes = outsideNodes.filter((node) => !liveIds.has(node));
+  if (missingNodes.length === 0) return;
+
+  throw new Error(
+    `The last payments of ${site} may be only on witness nodes that are out of reach: ${missingNodes.join(', ')}. ` +
+      'Start them, or add `--ignore missing-nodes`, which gives up any such payments.',
+  );
+}
+
+/** Fetches the peer ids of the nodes, and of all nodes with which they are in contact. */
+async function fetchLiveIds({ urls, token, fetch }: TakeoverOptions['nodes']): Promise<ReadonlySet<string>> {
+  const contactsPerNode = await Promise.all(urls.map((url) => fetchContacts(url, token, fetch)));
+  return new Set(contactsPerNode.flatMap((contacts) => contacts.liveIds));
 }
 
 async function findOtherSites(

@@ -188,6 +188,19 @@ itInVirtualTime(
   },
 );
 
+itInVirtualTime('refuses a takeover while a node outside is down, which may have the only copy', async () => {
+  const sites = await startLagging();
+  connect(sites, 'only the shared witness');
+  const response = await pay(sites.north);
+  sites.north.kill();
+  sites.ledger.lattice.partition(['n3', 'n4', 'n6']);
+  sites.ledger.lattice.setLagging(false);
+
+  await expect(sites.takeOver({ nodes: ['n3', 'n4', 'n6'] })).rejects.toThrow('out of reach: n5');
+
+  expect(await destroyAndListLost(sites, [response])).toEqual([]);
+});
+
 itInVirtualTime('marks every receipt of a ledger with a single site', async () => {
   const ledger = new MemoryLedger(newDirectory(), ALL_NODES, { north: NORTH_NODES });
 
