@@ -1,4 +1,4 @@
-/** A sole node restarts with a clock that has jumped ahead. Only Linux tells a node that the machine has kept running. */
+/** A sole node restarts with a clock that has jumped ahead. Only on Linux can the node notice that. */
 import { startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 

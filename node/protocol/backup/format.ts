@@ -307,7 +307,8 @@ export class BackupFormatError extends CodecError {
   constructor(fileFormat: string) {
     super(
       `the backup has the format "${fileFormat}"; this program reads "${READABLE_FORMATS.join('" and "')}". ` +
-        'To carry keys and values over, restore it with the version that wrote it and run "aethel list --json > FILE". ' +
+        'To carry keys and values over, restore it with the version that wrote it ' +
+        'and run "aethel list --json > FILE". ' +
         'Then run "aethel import FILE" with this version. See "Upgrades" in docs/how-to/run.md',
     );
   }
