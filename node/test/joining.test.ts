@@ -19,7 +19,8 @@ it.each([
     import.meta.jest.spyOn(Driver.prototype, 'waitForFlush').mockReturnValueOnce(flushed);
     let node = await createNode(env);
     try {
-      expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
+      const headers = { authorization: `Bearer ${node.apiToken}` };
+      expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 }, headers)).status).toBe(201);
       await node.stop();
       expect(isJoining()).toBe(true);
       node = await createNode(env);

@@ -245,9 +245,7 @@ export const IdentityResponse = z.object({
     .array(z.string())
     .describe('Addresses on which P2P listens, or the advertised addresses if there are any.'),
   incarnation: Incarnation,
-  time: EpochMs.optional().describe(
-    'The node’s clock, in milliseconds since the Unix epoch. Absent in release 2.0.',
-  ),
+  time: EpochMs.describe('The node’s clock, in milliseconds since the Unix epoch.'),
 });
 export type IdentityResponse = z.infer<typeof IdentityResponse>;
 

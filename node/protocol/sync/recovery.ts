@@ -184,8 +184,8 @@ export class Recovery {
   }
 
   /**
-   * Merges the certificates among the records that a peer pushes during the first stage. Fetching alone could miss a
-   * revocation, because a peer of release 2.0 omits a record from its responses while it is pushing that record.
+   * Merges the certificates among the records that a peer pushes during the first stage. A peer that can only dial out
+   * has no other way to deliver them.
    */
   onUntrustedRecords(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): void {
     this.#certificateFetcher.mergeCertificates(id, lung, records);
