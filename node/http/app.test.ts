@@ -690,7 +690,7 @@ describe('the server', () => {
     const idle = connect(port, '127.0.0.1').resume();
     const idleClosed = new Promise((resolve) => idle.once('close', resolve));
     idle.write('GET /health HTTP/1.1\r\nHost: x\r\n\r\n');
-    await eventually(() => lattice.waiting === 1 && lattice.listeners === 1);
+    await eventually(() => lattice.waiting === 1 && lattice.listeners === 1 && idle.bytesRead > 0);
     await server.close();
     expect((await held).status).toBe(200);
     expect((await streamed).text).toContain('event: snapshot');
