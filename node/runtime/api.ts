@@ -286,13 +286,13 @@ export class Api implements LatticeApi {
   }
 
   isCutOff(): boolean {
-    const { core, environment } = this.#dependencies;
+    const { core } = this.#dependencies;
     // The mode names the transport that carries data now, and is `NONE` if neither transport reaches a peer.
     const reachesNobody = core.getModeReport().mode === 'NONE';
     if (!reachesNobody) return false;
 
-    // A node that is meant to be alone is not cut off.
-    return core.getMembersReport().counted > 1 || environment.isExpectingOtherNodes();
+    // A node that is meant to be alone is not cut off. That includes a node that has forgotten all other members.
+    return core.getMembersReport().counted > 1 || this.#isWaitingToJoin();
   }
 
   async createProof(key: string): Promise<ProofDocument> {

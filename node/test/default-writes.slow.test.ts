@@ -100,6 +100,29 @@ it(
   TEST_LIMIT_MS,
 );
 
+it(
+  'is not cut off once it has forgotten all other members, although it still has their addresses',
+  async () => {
+    const [first, last, third] = await startThreeNodes();
+    const aethel = (...args: readonly string[]): Promise<string> =>
+      runCommand({ AETHEL_API_TOKEN: TOKEN }, ...args, '--at', last.url);
+    const readWithContact = async (): Promise<number> => {
+      const headers = { ...HEADERS, 'aethel-require': 'contact' };
+      return (await talk(keyUrl(last.url, 'linked'), 'GET', undefined, headers)).status;
+    };
+    for (const { node } of [first, third]) node.kill('SIGTERM');
+    await until(async () => (await readWithContact()) === 503 || null, processes, BUDGET_MS);
+
+    const findRemedy = async (): Promise<RegExpExecArray | null> =>
+      /remaining node: aethel (member forget .*)/.exec(await aethel('status'));
+    const [, command = ''] = await until(findRemedy, processes, BUDGET_MS);
+    await aethel(...command.split(' '));
+
+    expect(await readWithContact()).toBe(200);
+  },
+  TEST_LIMIT_MS,
+);
+
 function put({ url }: StartedNode, key: string, query = ''): ReturnType<typeof talk> {
   return talk(keyUrl(url, key) + query, 'PUT', { value: 1 }, HEADERS);
 }
