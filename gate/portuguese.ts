@@ -112,6 +112,8 @@ export const TRANSLATIONS: Translations = {
     'um site perdido volta a liquidar logo após um único comando, e o site antigo para se retornar',
 
   // The descriptions of the scenarios.
+  'destroys a connected site of the ledger: one command takes it over, and no payment is lost':
+    'destrói um site conectado do livro-razão: um único comando o assume, e nenhum pagamento se perde',
   'cuts off a site of the ledger and destroys it: one command takes it over, and lists the lost payments':
     'isola um site do livro-razão e o destrói: um único comando o assume e lista os pagamentos perdidos',
   'takes over a site of the ledger that is only cut off: the old site stops when it returns':

@@ -4,6 +4,7 @@ import { briefKill, fakeTarget } from '../../../chaos/test/support/fake-target.t
 import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
 import { parseCommand } from '../../../chaos/cli/cli.ts';
 import type { Verdict } from '../../../chaos/core/verdict.ts';
+import { createJobSecrets } from '../../../chaos/core/run/run.ts';
 import * as directories from '../../../chaos/core/run/run-directory.ts';
 import { createComposeTargetSchema } from '../../../chaos/compose/schema.ts';
 
@@ -21,6 +22,7 @@ const run = jest.fn(async () => ({
 
 replace('../../../chaos/core/run/run.ts', () => ({
   run,
+  createJobSecrets,
   hasLostEngine: () => false,
   createRunSchedule: () => ({ steps: [{ holdMs: 2_000 }] }),
 }));
@@ -43,6 +45,8 @@ replace('../../../chaos/compose/compose-target.ts', () => ({
       : {
           ...createComposeTargetSchema(fakeTarget(() => undefined)),
           name: 'shop',
+          // The replaced runs leave no files from which shared files could be derived.
+          hasOnlyGeneratedData: true,
           properties: [],
           describeEnvironment: async () => sampleResults().environment,
           gate: [{ scenario }],
