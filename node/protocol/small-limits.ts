@@ -1,7 +1,7 @@
 /**
  * Generates small internal limits for tests, from the seed in the setting `AETHEL_TEST_LIMITS_SEED`. Some cases occur
  * only in a large or long-running cluster if the default limits apply: a page of records is full, a queue overflows, or
- * an absent member stops counting towards quorums. With small limits, a few thousand keys cause these cases within
+ * tombstones stop waiting for an absent member. With small limits, a few thousand keys cause these cases within
  * seconds.
  *
  * The limits of the API and of the wire format are not changed, and neither are the timeouts of the failure detector.

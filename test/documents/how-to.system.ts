@@ -102,7 +102,7 @@ async function expectCluster(terminal: Terminal, isSecured: boolean): Promise<vo
   const ports = await terminal.run('for id in $(docker compose ps -q node); do docker port $id 8000; done');
   const addresses = ports.trim().split('\n');
   expect(addresses).toHaveLength(REPLICAS);
-  expect(await terminal.run('docker compose exec node printenv AETHEL_API_READS')).toBe('token\n');
+  expect(await terminal.run('docker compose exec node printenv AETHEL_API_METRICS')).toBe('token\n');
   const token = (await terminal.run('docker compose exec node aethel token show')).trim();
   if (isSecured)
     await terminal.run(`[ -e ~/stranger.pem ] ||
