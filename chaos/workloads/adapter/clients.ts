@@ -137,7 +137,8 @@ export class AdapterClients {
 
     const { history, servers } = dependencies;
     history.addListener((op) => {
-      if (!FAULT_EVENT.is(op)) return;
+      // A fault of the start ends before the clients begin, so their baseline comes after it.
+      if (!FAULT_EVENT.is(op) || op.value.spec.kind === 'start-up') return;
 
       const isHealed = op.value.phase === 'lifted';
       if (isHealed) this.#lastHealedAt = Math.max(this.#lastHealedAt ?? 0, op.time);
