@@ -47,7 +47,7 @@ const FILES = {
     name: late
     steps:
       - { start-up: app, late: db, by: 1s }
-      - { latency: db, by: 10ms, for: 1s }`,
+      - { latency: app, by: 10ms, for: 1s }`,
 };
 
 needs(checkProgram('micromamba')).it.each(['oldest', 'current'] as const)(
