@@ -266,7 +266,7 @@ function printWriteResult(context: CommandContext, responseText: string): void {
   const memberCountText = result.acks === 1 ? '1 member' : `${result.acks} members`;
   const copiesText =
     'need' in result
-      ? `unconfirmed: on disk at only ${memberCountText} of the ${result.need} needed`
+      ? `unconfirmed: known to be on disk at ${memberCountText} of the ${result.need} needed`
       : `on disk at ${memberCountText}`;
   context.printResult(`${copiesText}, version ${result.version}`, result);
 }

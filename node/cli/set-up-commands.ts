@@ -267,7 +267,8 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
       const memberCount = await changeMembership(action, peerIds, keyDirectory, send);
 
       const pastTense = PAST_TENSE_BY_ACTION[action];
-      const text = `${pastTense} ${peerIds.join(', ')}; the member list has ${memberCount} members now`;
+      const memberCountText = memberCount === 1 ? '1 member' : `${memberCount} members`;
+      const text = `${pastTense} ${peerIds.join(', ')}; the member list has ${memberCountText} now`;
       context.printResult(text, { [pastTense]: peerIds, members: memberCount });
       return EXIT_CODE.ok;
     },

@@ -78,7 +78,7 @@ it(
     expect(batches).toMatchObject([unconfirmed]);
 
     expect(await aethel('put', 'command', '1')).toContain(
-      'unconfirmed: on disk at only 1 member of the 2 needed',
+      'unconfirmed: known to be on disk at 1 member of the 2 needed',
     );
     expect(await aethel('status')).toContain('7 of this node’s writes are on too few disks');
     const metrics = await fetch(`${last.url}/metrics`, { headers: HEADERS });

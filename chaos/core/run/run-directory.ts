@@ -3,6 +3,7 @@
  * check the run again without its cluster. The link `chaos-results/latest` points to the newest run.
  */
 import {
+  existsSync,
   lstatSync,
   mkdirSync,
   readFileSync,
@@ -92,12 +93,14 @@ export class RunUnreadableError extends Error {
 export function findRun(pathOrId: string, resultsDirectory: string): string {
   const candidates = [path.resolve(pathOrId), path.join(resultsDirectory, pathOrId)];
   const directory = candidates.find((candidate) => isFile(path.join(candidate, RUN_FILES.results)));
-  if (directory === undefined)
-    throw new RunUnreadableError(
-      `there is no run ${pathOrId} in the current directory or in ${resultsDirectory}. Pass ` +
-        'the id of a run, or the directory that contains its results.json',
-    );
-  return realpathSync(directory);
+  if (directory !== undefined) return realpathSync(directory);
+
+  const problem = candidates.some((candidate) => existsSync(candidate))
+    ? `${pathOrId} is not the directory of a run. A sweep has many runs, and each finding names the report of one`
+    : `there is no run ${pathOrId} in the current directory or in ${resultsDirectory}`;
+  throw new RunUnreadableError(
+    `${problem}. Pass the id of a run, or the directory that contains its results.json`,
+  );
 }
 
 /** @throws RunUnreadableError if the run's results.json is missing or invalid */
