@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { FILE_MODES } from '../../chaos/test/support/requirements.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { runCommand, startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
@@ -12,7 +13,6 @@ import { call } from './support/http-client.ts';
 
 const BUDGET_MS = 120_000;
 const DEFAULT_ACCESS = { AETHEL_API_INSECURE: '' };
-const isPosix = process.platform !== 'win32';
 const nodes = useClosables<NodeProcess>();
 
 it(
@@ -35,7 +35,7 @@ it(
       expect([path, (await talk(url + path)).status]).toEqual([path, 200]);
 
     const token = (await runCommand(env, 'token', 'show')).trim();
-    if (isPosix) expect(statSync(join(stateDir, 'api.token')).mode & 0o777).toBe(0o600);
+    if (FILE_MODES.isMet) expect(statSync(join(stateDir, 'api.token')).mode & 0o777).toBe(0o600);
     expect(node.output).not.toContain(token);
 
     await node.halt();

@@ -18,7 +18,8 @@ it('a stopping node is not ready as soon as it refuses writes', async () => {
     expect((await talk(`${node.url}/ready`)).status).toBe(200);
     void node.stop();
     expect(await talk(`${node.url}/ready`)).toMatchObject({ status: 503, body: { reasons: ['stopping'] } });
-    expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 })).status).toBe(503);
+    const headers = { authorization: `Bearer ${node.apiToken}` };
+    expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 }, headers)).status).toBe(503);
   } finally {
     drained.resolve();
     await node.stop();

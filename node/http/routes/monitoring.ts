@@ -63,11 +63,11 @@ export function createMonitoringRouter({ api, canSeeConditionDetails, renderMetr
 }
 
 /** Keeps only the name of a condition. Its text can quote keys, such as those of lost records, and paths of files. */
-function redactCondition({ name, blocksReadiness }: Conditions[number]): Conditions[number] {
+function redactCondition({ name, text, blocksReadiness }: Conditions[number]): Conditions[number] {
   return {
     name,
     blocksReadiness,
-    text: `${name} (the details need an API token)`,
+    text: text === name ? name : `${name} (the details need an API token)`,
     remedy: 'Run `aethel doctor`, or send the token with this request.',
   };
 }
