@@ -5,6 +5,8 @@ import { parseJunitReport } from './junit-report.ts';
 
 const ORDER = 'ASSERTION: the order exists 2 times';
 const JEST_SUMMARY = 'Tests: 1 failed, 1 total\n'.repeat(200);
+const TRACEBACK = 'Traceback (most recent call last):';
+const HANDLING = 'During handling of the above exception, another exception occurred:';
 const JEST_RESET = '  ● pays\n\n    read ECONNRESET\n';
 
 function formatJestFailure(expected: number, received: number): string {
@@ -118,6 +120,26 @@ it.each([
   ['AssertionError: charged twice after the request timed out\nassert 2 == 1', 'undecided'],
   ['- Expected\n+ Received\n- "count": 1,\n+ "count": 2,\n  "lastAttempt": "timed out",', 'undecided'],
   ['total < 0', 'undecided'],
+  ['a_test.go:12: expected status code 200, got 503', 'expected'],
+  ['a_test.go:12: expected HTTP 201, got 500: {"message":"later"}', 'expected'],
+  ['AssertionFailedError: expected: <201 CREATED> but was: <500 INTERNAL_SERVER_ERROR>', 'expected'],
+  ['AssertionError: expected Response{ …} to have status code 200 but got 503', 'undecided'],
+  ["AssertionError: assert '503' == '200'", 'expected'],
+  ['assert <HTTPStatus.SERVICE_UNAVAILABLE: 503> == 200', 'expected'],
+  ['assert 503 in range(200, 300)', 'expected'],
+  ['assert 507 == 201', 'undecided'],
+  ['assert 500 != 500', 'undecided'],
+  ['assert [201, 503] == [201, 201]', 'undecided'],
+  ["assert (503, '') == (200, 'ok')", 'undecided'],
+  ['a_test.go:12: expected status OK, got 503', 'undecided'],
+  ['Error: expected "Content-Type" matching /json/, got "text/html"', 'undecided'],
+  ['assert 500 == 200.5', 'assertion'],
+  ["assert [{'id': 1, 'note': 'timed out'}, {'id': 2}] == [{'id': 1}]", 'undecided'],
+  ['- Expected\n+ Received\n+ Object {\n+ "id": 2,\n+ "note": "timed out",\n+ },', 'undecided'],
+  [`E   assert 2 == 1\n${HANDLING}\nE   ConnectionError: the clean-up was refused`, 'undecided'],
+  [`${TRACEBACK}\nAssertionError: 2 != 1\n${HANDLING}\n${TRACEBACK}\nConnectionError: refused`, 'undecided'],
+  [`E   assert 503 == 200\n${HANDLING}\nE   ConnectionError: the clean-up was refused`, 'expected'],
+  [`E   assert 503 == 200\n${HANDLING}\nE   assert 2 == 1`, 'assertion'],
 ])('classifies the error %j as %s', (text, kind) => {
   expect(classifyTest(parseFailedTest('orders', text), {}).kind).toBe(kind);
 });
@@ -172,6 +194,26 @@ it.each([
     'msg="Request Failed" error="connection refused"\n ✗ is up',
     'expected',
     'refused',
+  ],
+  ['an assertion after one about a status', `Assertion: expected 200, got 503\n${ORDER}`, 'undecided', ORDER],
+  [
+    'an assertion before one about a status',
+    `${ORDER}\nAssertion: expected 200, got 503`,
+    'undecided',
+    ORDER,
+  ],
+  ['a comparison after a logged retry', 'retry after ECONNRESET\ntotal: got 2, want 1', 'undecided', 'got 2'],
+  [
+    "the status 503 in a script's uncaught assertion",
+    'throw new AssertionError(obj);\nAssertionError [ERR_ASSERTION]: Expected values to be equal:\n503 !== 200',
+    'expected',
+    '503',
+  ],
+  [
+    "a test whose name leaves no room for its error in pytest's summary",
+    'FAILED a.py::test_with_a_long_name\nFAILED a.py::test_b - ConnectionError',
+    'undecided',
+    'test_with_a_long_name',
   ],
   ['an unknown error', `TypeError: order is undefined\n${JEST_SUMMARY}`, 'undecided', 'TypeError: order is'],
 ])('classifies and quotes %s', (_case, output, kind, quote) => {

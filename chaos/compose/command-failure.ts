@@ -5,6 +5,7 @@
  * Each failed test is classified by its own error, which ./failed-tests.ts extracts. The most serious result stands for
  * the whole command, so that one test's connection error cannot hide another test's wrong value.
  */
+import { mayCompareStatuses, showsFailureStatus } from './compared-statuses.ts';
 import { findComparedValues } from './compared-values.ts';
 import type { ComparedValues } from './compared-values.ts';
 import { splitIntoTests } from './failed-tests.ts';
@@ -33,16 +34,15 @@ const MAX_QUOTED_VALUE_LINES = 6;
 /** If no line stands out, the quote consists of this many lines from the end. */
 const LAST_LINES_COUNT = 3;
 
-const FAILURE_STATUS = /^(?:50[0234]|429)(?: "[\w ]+")?$/;
-/** Matches a status that a test may expect, a list of such statuses, or a limit such as `< 500`. */
-const ORDINARY_STATUS = /^(?:[[({]|status |<\w+\.\w+: )?(?:20[0-6]|30[1-8]|4[0-2]\d)\b|^<=? ?[2-5]\d\d$/;
-/** Such a status may mean lost data, but applications and proxies also respond with it while a service is down. */
-const REFUSAL_STATUS = /^4[0-2]\d(?: "[\w ]+")?$/;
 /** A test that does not check the status gets such values from an error response. */
 const UNTELLING_VALUE =
-  /^(?:true|false|truthy|undefined|null|none|<?nil>?|NaN|b?''|""|\{\}|hidden)$|\berror\b|\bdetail["']?:|not found/i;
+  /^(?:true|false|truthy|undefined|null|none|<?nil>?|NaN|b?''|""|\{\}|hidden)$|\berror\b|\bdetail["']?:|not found|\btext\/(?:html|plain)/i;
+/** Matches a list of records, or a record that a diff adds to a list. A record may store an earlier error. */
+const RECORDS = /^(?:\[\s*\{|(?:Object )?\{\n)/;
 
 const ASSERTION_LINE = /\bassert|\bexpect\(|^(?:Error: )?(?:Expected|Received)\b/i;
+/** Matches a line that begins a further assertion, unlike a count of assertions or the lines of the values. */
+const NEXT_ASSERTION_LINE = /\bassert(?!ions)|\bexpect\(/i;
 /** Matches a line that states what a test wanted to see. An error in such a line has not happened. */
 const EXPECTED_VALUE_LINE = /^(?:Expected[\w ]*: (?!.*but was)|- +")/i;
 const FAILED_K6_CHECK = /^✗ /;
@@ -118,16 +118,14 @@ function classifyError(lines: readonly string[]): FailureKind {
 
   // Some libraries do not say which value is the expected one, so a test may have written them in reverse order.
   const mayBeStatus =
-    (REFUSAL_STATUS.test(actual) && ORDINARY_STATUS.test(expected)) ||
-    showsFailedRequest({ actual: expected, expected: actual });
+    mayCompareStatuses(values) || showsFailedRequest({ actual: expected, expected: actual });
   // An error next to the values may be their cause, or may be mere words in the test's own message.
   return mayBeStatus || hasRequestError ? 'undecided' : 'assertion';
 }
 
-/** A bare number counts as a status only if the assertion compares it with another status. */
 function showsFailedRequest({ actual, expected }: ComparedValues): boolean {
-  if (FAILURE_STATUS.test(actual)) return ORDINARY_STATUS.test(expected);
-  return mentionsRequestError(actual) && !mentionsRequestError(expected);
+  if (showsFailureStatus({ actual, expected })) return true;
+  return mentionsRequestError(actual) && !mentionsRequestError(expected) && !RECORDS.test(actual);
 }
 
 /**
@@ -135,14 +133,14 @@ function showsFailedRequest({ actual, expected }: ComparedValues): boolean {
  * concludes that a value was wrong, and a request's error excuses an assertion only if the assertion itself shows it.
  */
 function classifyScript(lines: readonly string[]): CommandFailure {
-  const assertionLines = lines.filter((line) => ASSERTION_LINE.test(line));
-  const [assertionLine] = assertionLines;
-  if (assertionLine !== undefined) {
-    const laterLines = lines.slice(lines.indexOf(assertionLine));
-    const values = findComparedValues(laterLines);
-    const isExpected = values === null ? isRequestErrorLine(assertionLine) : showsFailedRequest(values);
-    return { kind: isExpected ? 'expected' : 'undecided', quote: quote('', laterLines) };
-  }
+  const assertions = splitIntoAssertions(lines);
+  const unexplainedAssertion = assertions.find((assertionLines) => {
+    const values = findComparedValues(assertionLines);
+    return values === null ? !isRequestErrorLine(assertionLines[0] ?? '') : !showsFailedRequest(values);
+  });
+  if (unexplainedAssertion !== undefined)
+    return { kind: 'undecided', quote: quote('', unexplainedAssertion) };
+  if (assertions[0] !== undefined) return { kind: 'expected', quote: quote('', assertions[0]) };
 
   // A check of k6 never shows the received value, but k6 logs a failed request before it.
   const requestErrorIndex = lines.findIndex(isRequestErrorLine);
@@ -151,6 +149,21 @@ function classifyScript(lines: readonly string[]): CommandFailure {
   const errorIndex = lines.findIndex((line) => FAILED_K6_CHECK.test(line) || ERROR_LINE.test(line));
   const lastLines = lines.slice(-LAST_LINES_COUNT).join(' | ').slice(-MAX_QUOTE_CHARS);
   return { kind: 'undecided', quote: errorIndex >= 0 ? quote('', lines.slice(errorIndex)) : lastLines };
+}
+
+/** Returns the lines from each assertion to the next. A line that compares two values counts as an assertion too. */
+function splitIntoAssertions(lines: readonly string[]): readonly (readonly string[])[] {
+  const assertions: string[][] = [];
+  // Node.js prints the statement that has thrown an error above that error.
+  for (const line of lines.filter((candidate) => !candidate.startsWith('throw '))) {
+    const isStart =
+      assertions.length === 0
+        ? ASSERTION_LINE.test(line) || findComparedValues([line]) !== null
+        : NEXT_ASSERTION_LINE.test(line);
+    if (isStart) assertions.push([]);
+    assertions.at(-1)?.push(line);
+  }
+  return assertions;
 }
 
 function isRequestErrorLine(line: string): boolean {

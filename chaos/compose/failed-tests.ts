@@ -72,7 +72,8 @@ const PYTEST_ERROR = /^E(?: {3}|$)/;
 const PYTEST_LOCATION = /^\S+:\d+: \w+$/;
 const PYTEST_CAPTURE = /^-+ Captured .+ -+$/;
 const PYTHON_TRACEBACK = 'Traceback (most recent call last):';
-/** The errors before this line were caught. */
+const PYTHON_ASSERTION = /^(?:E +assert |(?:E +)?AssertionError\b)/;
+/** The errors before this line were caught, or were followed by a `finally` block. */
 const PYTHON_HANDLED_ERROR = 'During handling of the above exception, another exception occurred:';
 
 /** Splits a command's output into tests. The first entry is the output before any test, and has no name. */
@@ -87,12 +88,13 @@ export function splitIntoTests(output: string): readonly FailedTest[] {
   const isFailure = ({ style, name }: Section): boolean =>
     style === 'go' ? failedGoTests.has(name) : style !== 'pytestSummary' || !hasTracebacks;
 
-  const tests = sections.filter(isFailure).flatMap(({ name, lines: sectionLines }) => {
+  const failedTests = sections.filter(isFailure).flatMap(({ style, name, lines: sectionLines }) => {
     // A script that numbers its messages has no test names, so its heading is the message itself.
     const isMessage = /^assertion(?:error)?\b.*:/i.test(name);
-    return isMessage ? createTest('', [name, ...sectionLines]) : createTest(name, sectionLines);
+    const test = isMessage ? createTest('', [name, ...sectionLines]) : createTest(name, sectionLines);
+    // pytest's summary leaves out the error of a test with a long name.
+    return hasOwnError(test) || style === 'pytestSummary' ? test : [];
   });
-  const failedTests = tests.filter(hasOwnError);
   return failedTests.length > 0 ? [createTest('', preamble), ...failedTests] : [createTest('', lines)];
 }
 
@@ -190,8 +192,11 @@ function createPythonTest(name: string, rawLines: readonly string[]): FailedTest
   return { name, lines: selectMessages(rawLines), errors: [selectMessages(skipHandledErrors(rawLines))] };
 }
 
+/** A failed assertion is kept after the last error, which may come from a clean-up and must not hide a wrong value. */
 function skipHandledErrors(traceback: readonly string[]): readonly string[] {
-  return traceback.slice(traceback.lastIndexOf(PYTHON_HANDLED_ERROR) + 1);
+  const handledLines = traceback.slice(0, traceback.lastIndexOf(PYTHON_HANDLED_ERROR) + 1);
+  const handledAssertions = handledLines.filter((line) => PYTHON_ASSERTION.test(line));
+  return [...traceback.slice(handledLines.length), ...handledAssertions];
 }
 
 function selectRelevantLines(lines: readonly string[]): readonly string[] {
