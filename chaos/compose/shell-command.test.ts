@@ -17,6 +17,17 @@ it('returns the exit code and the output', async () => {
   expect(result).toEqual({ exitCode: 7, output: 'failed\n', isOutputCut: false });
 });
 
+it('does not wait for a process that has left its group and keeps the output open', async () => {
+  const { output } = await runScript(`
+    const options = { detached: true, stdio: 'inherit' };
+    const { spawn } = require('node:child_process');
+    const daemon = spawn(process.execPath, ['-e', 'setTimeout(() => {}, 40_000)'], options);
+    daemon.unref();
+    console.log(String(daemon.pid));`);
+
+  expect(process.kill(Number.parseInt(output))).toBe(true);
+});
+
 it('ends the children of the shell when it is aborted', async () => {
   const server = createServer();
   await once(server.listen(0, '127.0.0.1'), 'listening');

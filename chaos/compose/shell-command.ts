@@ -9,8 +9,8 @@ import { addAbortListener, once } from 'node:events';
 /** pytest prints about 25,000 characters for one refused connection, so this leaves room for 300 such tests. */
 const MAX_OUTPUT_CHARS = 8_000_000;
 const IS_WINDOWS = process.platform === 'win32';
-/** How long the lab waits on Windows for the last output of a shell that has exited. */
-const WINDOWS_OUTPUT_WAIT_MS = 500;
+/** How long the lab waits for the last output of a shell that has exited. */
+const OUTPUT_WAIT_MS = 500;
 
 interface ShellCommandOptions {
   readonly cwd: string;
@@ -57,11 +57,10 @@ export async function runShellCommand(
   };
   for (const stream of [shell.stdout, shell.stderr]) stream.setEncoding('utf8').on('data', appendOutput);
 
-  // Processes that outlive the shell would keep its output open, so that the event `close` would never come. They are
-  // therefore killed, or on Windows the output is closed.
+  // Processes that outlive the shell would keep its output open, so that the event `close` would never come.
   shell.on('exit', () => {
-    if (IS_WINDOWS) closeOutputSoon(shell);
-    else killProcessGroup(shell);
+    if (!IS_WINDOWS) killProcessGroup(shell);
+    closeOutputSoon(shell);
   });
   const abortListener = addAbortListener(signal, () => {
     if (IS_WINDOWS) killProcessTree(shell);
@@ -93,13 +92,14 @@ function killProcessTree({ pid, exitCode }: ChildProcess): void {
 }
 
 /**
- * Closes the output of an exited shell on Windows. There the lab cannot find and kill the processes that the shell has
- * left behind, and they may keep the output open.
+ * Closes the output of an exited shell, which the processes that the lab cannot find may keep open. Those are all
+ * remaining processes on Windows, and elsewhere the ones that have left the group, as a daemon or `timeout` does.
  */
 function closeOutputSoon({ stdout, stderr }: ChildProcess): void {
   const closeOutput = (): void => {
     stdout?.destroy();
     stderr?.destroy();
   };
-  setTimeout(closeOutput, WINDOWS_OUTPUT_WAIT_MS).unref();
+  // A timer that fires late precedes the reading of the output that has arrived meanwhile.
+  setTimeout(() => setImmediate(closeOutput), OUTPUT_WAIT_MS).unref();
 }
