@@ -12,8 +12,7 @@ import type { Scenario } from '../core/scenario/scenario.ts';
 import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { readText } from '../core/util/files.ts';
-import { mapValues } from '../core/util/map-values.ts';
-import { getVariableEnvName, REDACTED, Secrets } from '../core/util/secrets.ts';
+import { getVariableEnvName, REDACTED, redactVariableValues, Secrets } from '../core/util/secrets.ts';
 import type { Failure } from '../core/search/reproducer.ts';
 
 /** The fields of a scenario file that are the same in all runs of a search. */
@@ -223,12 +222,7 @@ export function formatTest(
 /** The user will commit the generated files, so they get only the variables whose values are evidently harmless. */
 function redactVariables(commonFields: CommonScenarioFields): CommonScenarioFields {
   if (commonFields.variables === undefined) return commonFields;
-
-  const secrets = new Secrets();
-  const variables = mapValues(commonFields.variables, (value) =>
-    secrets.isHarmless(value) ? value : REDACTED,
-  );
-  return { ...commonFields, variables };
+  return { ...commonFields, variables: redactVariableValues(commonFields.variables, new Secrets()) };
 }
 
 function describeRedactedVariables({ variables = {} }: CommonScenarioFields): readonly string[] {

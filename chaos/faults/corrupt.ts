@@ -12,6 +12,7 @@ import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
 import { nodesSchema } from '../core/fault-spec.ts';
 import type { EvidenceCheck, Fault } from '../core/fault.ts';
+import { hideValuesInPath } from '../core/util/plain-words.ts';
 import { createSeededRandom } from '../core/util/random.ts';
 import { kill } from './kill.ts';
 import { requireCapability } from './parts/required-capability.ts';
@@ -156,7 +157,8 @@ echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`;
   const [offset = '', sizeBytes = ''] = words;
   const checksumBefore = words[2] ?? '';
   const checksumAfter = words[4] ?? '';
-  const filePath = words.slice(6).join(' ');
+  // The evidence is shared, and the file may be a customer's upload.
+  const filePath = hideValuesInPath(words.slice(6).join(' '));
 
   const location = `byte ${offset} of ${sizeBytes}`;
   const descriptionByMode = {

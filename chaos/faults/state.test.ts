@@ -60,6 +60,14 @@ needs(POSIX_SHELL).it.each(['torn', 'flipped'] as const)(
   },
 );
 
+needs(POSIX_SHELL).it('shows no mail address in the name of the damaged file', async () => {
+  writeFileSync(path.join(path.dirname(file), 'ana@example.com'), 'the largest file');
+  const fault = faultOf({ kind: 'corrupt', nodes: ['a'], how: 'torn', seed: 1 });
+  await fault.inject();
+
+  expect(JSON.stringify(await fault.collectEvidence())).toContain('./store/* was truncated');
+});
+
 async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
   const fault = faultOf({ kind, nodes: ['a'] });
   await fault.inject();

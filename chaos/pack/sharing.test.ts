@@ -210,6 +210,19 @@ describe('a shared history', () => {
       { seen: '[private text: status 503]' },
     ]);
   });
+
+  it('masks the route by which a fault names an HTTP request', () => {
+    const reducer = new HistoryReducer([], new Secrets());
+
+    expect(reducer.reduceSpec({ kind: 'link', request: `POST /hooks/${canaries.path}` })).toEqual({
+      kind: 'link',
+      http: 'POST /hooks/••••••••••••••',
+    });
+    expect(reducer.reduceSpec({ kind: 'link', request: 'BLMOVE' })).toEqual({
+      kind: 'link',
+      request: 'BLMOVE',
+    });
+  });
 });
 
 it.each([
@@ -273,6 +286,7 @@ function createShop(pluginWorkloads: readonly TargetWorkload[] = []): Target {
     hypothesis: `It works for ${canaries.job}.`,
     steps,
     claims: { totals: '50ms' },
+    variables: { customer: JSON.stringify({ taxNumber: TAX_NUMBER }) },
   });
   const file = readScenarioFile('outage.yml', schema, null, source);
   const scenario = toScenario(file, mergeStatedClaims([collectDefaultClaims(schema), file]));

@@ -72,6 +72,15 @@ it('puts no token into the name of a file', () => {
   expect(fileCall).toEqual({ call: 'write', file: '/data/notifications/sess_*', hasStableName: true });
 });
 
+it.each([
+  ['/data/sessions/sess_k3jx9qzt7mwv2bnp', '/data/sessions/*'],
+  ['/data/mail/ana.souza7@example.com/inbox', '/data/mail/*/inbox'],
+  ['/data/mnesia/rabbit@broker/recovery.dets', '/data/mnesia/rabbit@broker/recovery.dets'],
+  ['/data/collection-7-1234.wt', '/data/collection*.wt'],
+])('names the file %s as %s', (file, name) => {
+  expect(parseFileCalls(`write(4<${file}>`)).toMatchObject([{ file: name }]);
+});
+
 async function summarizeLeakySweep(): Promise<SweepSummary> {
   const points = ['a', 'b'].map((name) => ({ ...createMessagePoint(name), example: canaries.example }));
   const { state, sweep } = await sweepModel(

@@ -9,7 +9,7 @@
 import { FILE_SYSCALLS } from '../../core/cluster.ts';
 import type { FileSyscall, RecordedSyscall, SyscallTracer } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
-import { isPlainName } from '../../core/util/plain-words.ts';
+import { hideValuesInPath } from '../../core/util/plain-words.ts';
 
 /**
  * Runs a bash script with access to the node's processes, and returns its output. In the script, `$first` is the id of
@@ -49,8 +49,6 @@ const STRACE = 'strace -f -qq -e signal=none -s 0 -p "$pids"';
  * argument, and a quoted path argument. A call has only one of the two paths.
  */
 const TRACE_LINE_PATTERN = /^(\w+)\((?:\d+<([^>]+)>|(?:AT_FDCWD[^,]*, )?"([^"]+)")/gm;
-/** A word of this length in a path may be a token, such as a session's id. Paths appear in shared reports. */
-const LONG_WORD_PATTERN = /[A-Za-z]{12,}/g;
 
 /** Matches numbers and hexadecimal ids in a path, which differ from run to run. */
 const VARIABLE_PATH_PART_PATTERN = /[\da-f-]*\d[\da-f-]*(?![a-z])/gi;
@@ -99,7 +97,8 @@ export function parseFileCalls(trace: string): readonly RecordedSyscall[] {
     const globOfNumbers = file.replaceAll(VARIABLE_PATH_PART_PATTERN, '*');
     if (IGNORED_PATH_PATTERN.test(globOfNumbers)) continue;
 
-    const fileGlob = globOfNumbers.replaceAll(LONG_WORD_PATTERN, (word) => (isPlainName(word) ? word : '*'));
+    // The path appears in shared reports and in generated tests.
+    const fileGlob = hideValuesInPath(globOfNumbers);
     const key = `${call} ${fileGlob}`;
     const isKnownAsStable = callsByKey.get(key)?.hasStableName === true;
     const hasStableName = isKnownAsStable || globOfNumbers === file || recurringFiles.has(file);

@@ -96,6 +96,11 @@ const INFLECTIONS = [
 /** A longer chain of words could be a passphrase. */
 const MAX_WORDS_IN_NAME = 3;
 
+/** The path of a file may already have a `*` in place of each number. */
+const MAIL_ADDRESS_IN_PATH = /[\w.+*-]+@[\w*-]+\.[\w.*-]+/g;
+const LONG_NAME_IN_PATH = /[\w*-]{12,}/g;
+const LONG_WORD_IN_PATH = /[A-Za-z]{12,}/g;
+
 /** What stands for each character of a text that the lab does not show. */
 export const MASK_CHARACTER = '•';
 
@@ -122,4 +127,12 @@ export function maskRoute(route: string): string {
   return route.replaceAll(/(?<=\/)[^/]+/g, (segment) =>
     segment === '*' || isPlainName(segment) ? segment : mask(segment),
   );
+}
+
+/** Puts a `*` in place of each mail address in a file's path, and of each word that may be a token or an id. */
+export function hideValuesInPath(file: string): string {
+  return file
+    .replaceAll(MAIL_ADDRESS_IN_PATH, '*')
+    .replaceAll(LONG_NAME_IN_PATH, (name) => (/\d[a-z]/i.test(name) ? '*' : name))
+    .replaceAll(LONG_WORD_IN_PATH, (word) => (isPlainName(word) ? word : '*'));
 }

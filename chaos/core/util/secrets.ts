@@ -8,6 +8,7 @@
 import { existsSync } from 'node:fs';
 import { unescape as unescapeUrl } from 'node:querystring';
 import { parseJsonOrKeepText } from './json.ts';
+import { mapValues } from './map-values.ts';
 import { isPlainName, isPlainWord, mask } from './plain-words.ts';
 
 export const REDACTED = '[redacted]';
@@ -265,6 +266,14 @@ export class Secrets {
     this.#fragments.add(fragment);
     this.#fragmentHeads.add(getHead(fragment, 0));
   }
+}
+
+/** Replaces the whole value of each variable that is not evidently harmless, whether it is registered or not. */
+export function redactVariableValues(
+  variables: Readonly<Record<string, string>>,
+  secrets: Secrets,
+): Readonly<Record<string, string>> {
+  return mapValues(variables, (value) => (secrets.isHarmless(value) ? value : REDACTED));
 }
 
 /** Returns the environment variable that supplies a redacted variable of a target, such as `LAB_VAR_API_KEY`. */

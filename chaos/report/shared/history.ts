@@ -21,6 +21,7 @@ const OWN_EVENTS = [
 ];
 /** The lab classifies the result of this call itself. Other calls of users return whatever the system has sent. */
 const COMMAND_CALL_NAME = 'command.run';
+const HTTP_REQUEST_NAME = /^[A-Z]+ \/\S*$/;
 const FIELD_NAME = /^[a-z][A-Za-z]{0,29}$/;
 /** Matches an empty text, or the class of an HTTP status. */
 const TRIVIAL_TEXT = /^(\dxx)?$/;
@@ -49,6 +50,11 @@ export class HistoryReducer {
 
   /** A test may aim a fault at a value that it has received, so the filters keep only their plain words. */
   reduceSpec(spec: FaultSpec): FaultSpec {
+    // The name of an HTTP request is its route, and only the filter `http` understands a mask.
+    const { request, ...specWithoutRequest } = spec;
+    if (typeof request === 'string' && HTTP_REQUEST_NAME.test(request) && maskRoute(request) !== request)
+      return this.reduceSpec({ ...specWithoutRequest, http: request });
+
     const { kind, match, http, ...otherFields } = spec;
     return {
       kind,

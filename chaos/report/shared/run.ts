@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
+import { z } from 'zod';
 import type { CheckerResult } from '../../core/checker.ts';
 import { History } from '../../core/history/history.ts';
 import type { Op } from '../../core/history/op.ts';
@@ -17,6 +18,7 @@ import { RUN_FILES, writeJson } from '../../core/run/run-directory.ts';
 import { createJobSecrets } from '../../core/run/run.ts';
 import type { RunOptions } from '../../core/run/run.ts';
 import { computeRunVerdict, listUnprovenReasons } from '../../core/run/verdict.ts';
+import { redactVariableValues } from '../../core/util/secrets.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
 import { withholdText } from './error-kinds.ts';
 import { createSharedFolder } from './folder.ts';
@@ -143,7 +145,6 @@ function writeSharedPlan(
   });
 }
 
-/** The local schedule already lacks the private values of its settings. */
 function reduceSchedule(schedule: Schedule, reducer: HistoryReducer, secrets: Secrets): Schedule {
   const steps = schedule.steps.map((step) =>
     step.do === 'fault'
@@ -153,8 +154,16 @@ function reduceSchedule(schedule: Schedule, reducer: HistoryReducer, secrets: Se
   const chapters = schedule.chapters?.map((chapter) => ({
     ...chapter,
     says: reducer.reduceDescription(chapter.says),
+    settings: reduceSettings(chapter.settings, secrets),
   }));
-  return { ...schedule, steps, chapters };
+  return { ...schedule, steps, chapters, settings: reduceSettings(schedule.settings, secrets) };
+}
+
+/** The local schedule lacks only the values that the lab can recognise in a text, unlike the numbers in a JSON text. */
+function reduceSettings(settings: Schedule['settings'], secrets: Secrets): Schedule['settings'] {
+  const variables = z.record(z.string(), z.string()).safeParse(settings['variables']).data;
+  if (variables === undefined) return settings;
+  return { ...settings, variables: redactVariableValues(variables, secrets) };
 }
 
 /** A check that holds states what the lab has expected. One that fails may quote what it has found instead. */
