@@ -161,15 +161,17 @@ function resolveLinks(file: string): string {
 }
 
 /**
- * Checks whether the mount can change files on the host. Even a read-only mount can do so in three cases:
+ * Checks whether the mount can change files on the host. Even a read-only mount can do so in four cases:
  *
  * - It mounts a volume that is bound to a host directory. The engine may fill that volume with files from the image.
  * - The host path is missing. The engine then creates it.
  * - It has the option `z` or `Z`. The engine then changes the files' SELinux label, which can lock containers out.
+ * - It has the option `recursive: writable`, which leaves the file systems that are mounted below it writable.
  */
 function canChangeHost({ mount, hostPath }: HostMount): boolean {
   const changesLabel = mount.bind?.selinux !== undefined;
-  return mount.read_only !== true || mount.type === 'volume' || !existsSync(hostPath) || changesLabel;
+  const isWritable = mount.read_only !== true || mount.bind?.recursive === 'writable';
+  return isWritable || mount.type === 'volume' || !existsSync(hostPath) || changesLabel;
 }
 
 /** Returns a mount with the same destination and permissions that refers to a path in the given volume. */

@@ -416,6 +416,12 @@ describe('the host mounts of the copy', () => {
     ]);
   });
 
+  it('are copied if they are read-only, but the mounts below them stay writable', async () => {
+    const project = binding({ source: os.tmpdir(), read_only: true, bind: { recursive: 'writable' } });
+    const { services } = await replaceHostMountsWithCopies(project, copier);
+    expect(services['web']?.volumes).toMatchObject([{ type: 'volume', source: 'copy-mount-0' }]);
+  });
+
   it('share a volume only if one contains the other', async () => {
     const project = binding({ source: '/srv/db/$$a' }, { source: '/srv/db/' }, { source: '/srv/db2' });
     expect((await replaceHostMountsWithCopies(project, copier)).services['web']).toEqual({

@@ -59,7 +59,7 @@ const ContainerSettings = z.looseObject({
         source: z.string().optional(),
         target: z.string().optional(),
         read_only: z.boolean().optional(),
-        bind: z.looseObject({ selinux: z.string().optional() }).optional(),
+        bind: z.looseObject({ selinux: z.string().optional(), recursive: z.string().optional() }).optional(),
         volume: z.looseObject({ subpath: z.string().optional(), nocopy: z.boolean().optional() }).optional(),
       }),
     )
