@@ -78,6 +78,9 @@ export interface TargetClusterOptions {
  * a broken target and not a slow machine.
  */
 export const START_LIMIT_MS = 120_000;
+/** Compose waits for one health check, job or hook after another, so it gets this multiple of the start limit. */
+const COMPOSE_START_FACTOR = 5;
+const MIN_COMPOSE_START_LIMIT_MS = 60_000;
 /** How long the lab waits until exactly one node is the leader. This is also a generous estimate. */
 const LEADER_LIMIT_MS = 20_000;
 /**
@@ -508,6 +511,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const firstServices = proxiedServices.length === 0 ? undefined : proxiedServices.filter(canStartFirst);
 
     reportProgress('building and starting the project');
+    const timeout = new AbortController();
+    using timers = new DisposableStack();
     await this.runComposeUp({
       files: [],
       override: needsDisks ? await moveVolumesToDisks(projectCopy, this.target, this.disks) : projectCopy,
@@ -519,14 +524,26 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
         if (needsDisks) await waitForAll(this.nodes.map((node) => this.#assignDisk(node)));
         await this.#installFakeClocks();
         if (preparation.snapshot !== undefined) await restoreVolumes(this, preparation.snapshot);
+        timers.use(await this.#limitComposeStart(timeout));
       },
-      signal,
+      signal: AbortSignal.any([signal, timeout.signal]),
     }).catch(async (error: unknown) => {
       // The start may have failed because another run has meanwhile taken a subnet that the compose file specifies. In
       // that case, repeating this check throws a clearer error.
       await requireIsolatableProject(project, this.target);
       throw error;
     });
+  }
+
+  /** Aborts the start unless the result is disposed of in time. Compose waits for a hook or a job without end. */
+  async #limitComposeStart(controller: AbortController): Promise<Disposable> {
+    const startLimitMs = await this.readStartLimitMs();
+    const limitMs = Math.max(MIN_COMPOSE_START_LIMIT_MS, COMPOSE_START_FACTOR * startLimitMs);
+    const error = new NotSteadyError(
+      `Compose had not started the project after ${limitMs / 1000} s, because a hook, a job or a health check had ` +
+        'not ended. If the project needs more time to start, raise `start-limit` in the target file',
+    );
+    return setTimeout(() => controller.abort(error), limitMs);
   }
 
   /** Returns the settings for a copy of the project that shares no names and no writable files with the original. */

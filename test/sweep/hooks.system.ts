@@ -57,6 +57,19 @@ needs(checkProgram('micromamba')).describe('a project with hooks', () => {
     const filter = `label=com.docker.compose.project=aethel-lab-${runId}`;
     expect(await docker(['ps', '--all', '--quiet', '--filter', filter])).toBe('');
   });
+
+  it('ends a start whose hook never ends', async () => {
+    const hangingHook = 'services: { db: { post_start: !override [{ command: [sleep, infinity] }] } }';
+    writeFileSync(path.join(project, 'hanging.yml'), hangingHook);
+    const targetText = readFileSync(target, 'utf8').replace('compose.yml', 'compose.yml, hanging.yml');
+    writeFileSync(target, `${targetText}start-limit: 5s\n`);
+
+    const results = newDirectory();
+    await expect(Lab.target(target).resultsIn(results).start()).rejects.toThrow(
+      'Compose had not started the project after 60 s',
+    );
+    expect(readResults(path.join(results, 'latest')).cleanUp.leftovers).toEqual([]);
+  });
 });
 
 function hashFiles(directory: string): Readonly<Record<string, string>> {
