@@ -15,7 +15,7 @@ const FILES = {
       secrets: [port]
       command: [node, /server]
     services:
-      db: *service
+      db: { <<: *service, hostname: db }
       app:
         <<: *service
         depends_on: { db: { condition: service_started }, debugger: { condition: service_started, required: false } }
@@ -29,7 +29,10 @@ const FILES = {
       server:
         content: |
           const port = Number(require('fs').readFileSync('/run/secrets/port'));
-          require('http').createServer((_, response) => response.end()).listen(port);
+          require('http').createServer(async (_, response) => {
+            if (require('os').hostname() !== 'db') await fetch('http://db:8080').catch(() => response.writeHead(503));
+            response.end();
+          }).listen(port);
     secrets: { port: { environment: SERVER_PORT } }`,
   'ports.env': 'SERVER_PORT=8080',
   'target.yml': `
@@ -47,7 +50,7 @@ const FILES = {
     name: late
     steps:
       - { start-up: app, late: db, by: 1s }
-      - { latency: app, by: 10ms, for: 1s }`,
+      - { latency: db, by: 10ms, for: 3s }`,
 };
 
 needs(checkProgram('micromamba')).it.each(['oldest', 'current'] as const)(
