@@ -153,7 +153,10 @@ export class Gossip {
   readonly #acks: AckTracker;
   readonly #relays: AckRelay;
   readonly #hedger: Hedger;
-  /** The members whose latest direct request for an acknowledgement has failed over HTTP. */
+  /**
+   * The members whose latest direct request for an acknowledgement has failed over HTTP, and that have not responded to
+   * gossip since. A failure that was remembered for longer would send the next hedge over the lung that has just failed.
+   */
   readonly #membersWithHttpFailure = new Set<NodeId>();
   /** The members whose latest response was a refusal to store records. */
   readonly #refusingMembers = new Set<NodeId>();
@@ -579,6 +582,7 @@ export class Gossip {
   /** Handles a member's receipt or acknowledgement for a batch that this node has published. */
   handleBatchAck(id: NodeId, { number: batchNumber, signature }: BatchAcknowledgement): void {
     this.#hedger.handleResponse(id, batchNumber);
+    this.#membersWithHttpFailure.delete(id);
     if (batchNumber < FIRST_RECEIPT_NUMBER) this.#refusingMembers.delete(id);
     if (!this.#dependencies.isCountedMember(id)) return;
     const records = this.#acks.findRecordsToAcknowledge(id, batchNumber);
