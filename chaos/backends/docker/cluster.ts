@@ -19,6 +19,7 @@ import { getErrorMessage } from '../../core/util/error-message.ts';
 import { BadFileError } from '../../core/util/files.ts';
 import { mapValues } from '../../core/util/map-values.ts';
 import { waitForAll } from '../../core/util/promises.ts';
+import { announceWait } from '../../core/util/waits.ts';
 import { Reaper } from '../reaper.ts';
 import { runDockerCompose, createComposeError, writeComposeFile } from './compose.ts';
 import type { ComposeProject } from './compose.ts';
@@ -334,6 +335,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     if (options.shouldBuildImages === true) {
       const buildArguments = [...getProjectArguments(BUILD_PROJECT_NAME, invocation), 'build'];
       const buildStartedAt = performance.now();
+      using _build = announceWait(() => 'Compose to build the images');
       await runDockerCompose(buildArguments, { env, signal: options.signal });
       this.buildMs = performance.now() - buildStartedAt;
     }
@@ -346,6 +348,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       '--quiet-pull',
       ...upFlags,
     ];
+    using _creation = announceWait(() => 'Compose to pull the images and to create the containers');
     await runDockerCompose(upArguments, { env });
   }
 

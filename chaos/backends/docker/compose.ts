@@ -21,11 +21,15 @@ export interface ComposeOptions {
 
 /** How many lines of Compose's output an error message includes. */
 const MAX_ERROR_LINES = 20;
+/** A build or a pull that has printed nothing for this long has stalled. Sound ones can be silent for many minutes. */
+const SILENCE_LIMIT_MINUTES = 30;
+/** Matches as much text as one variable can hold. Linux starts no program with a variable of more than 128 KiB. */
+const VARIABLE_CONTENT = /.{1,30000}/gsu;
 
 /**
  * Runs `docker compose` with these arguments, and returns its standard output.
  *
- * @throws BadFileError if the command cannot be started, is aborted or fails
+ * @throws BadFileError if the command cannot be started, is aborted, stalls or fails
  */
 export async function runDockerCompose(
   args: readonly string[],
@@ -41,10 +45,21 @@ export async function runDockerCompose(
   const pendingOutput = text(child.stdout);
   const pendingErrorOutput = text(child.stderr);
 
+  let hasStalled = false;
+  using silenceTimer = setTimeout(() => {
+    hasStalled = child.kill();
+  }, SILENCE_LIMIT_MINUTES * 60_000);
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', () => silenceTimer.refresh());
+
   const closeEventArguments = await once(child, 'close').catch((cause: unknown) => {
     throw new BadFileError(`docker compose: ${(cause as Error).message}`, { cause });
   });
   const [exitCode] = closeEventArguments as [number | null];
+  if (hasStalled) {
+    throw new BadFileError(
+      `docker compose: no output for ${SILENCE_LIMIT_MINUTES} minutes. Pull or build the project's images first`,
+    );
+  }
   if (exitCode === 0) return pendingOutput;
 
   const output = await pendingOutput;
@@ -105,10 +120,9 @@ export function writeComposeFile(
   const json = JSON.stringify(project, (_key, value: unknown) => {
     if (typeof value !== 'string') return value;
 
-    const index = extractedStrings.length;
     // Compose does not interpolate the value of a variable, so the dollar signs are unescaped here.
-    extractedStrings.push(unescapeDollarSigns(value));
-    return `\${LAB_TEXT_${index}}`;
+    const parts = unescapeDollarSigns(value).match(VARIABLE_CONTENT) ?? [''];
+    return parts.map((part) => `\${LAB_TEXT_${extractedStrings.push(part) - 1}}`).join('');
   });
 
   const directory = makeScratchDirectory('compose');
