@@ -32,6 +32,7 @@ it.each([
   [{ A: 'blue order store' }, 'an order, blue order store', 'an order, [redacted]'],
   [{ A: '{"private_key":"qwertzuiop"}' }, 'private_key qwertzuiop', 'private_key [redacted]'],
   [{ A: '-----BEGIN-----\nMIIEvQIBADAN\nBgkqhkiG9w0B\n' }, 'line BgkqhkiG9w0B', 'line [redacted]'],
+  [{ A: '/app/qwertz@example.org' }, 'to qwertz@example.org', 'to [redacted]@example.org'],
   [{ A: '12345678909' }, 'tax number 12345678909', 'tax number [redacted]'],
   [{ jar: ['sid=8f3a9c0d2b7e4f61; Path=/'] }, 'got 8f3a9c0d2b7e4f61', 'got [redacted]'],
 ])('with %j, hides what is private in %s', (values, text, shown) => {

@@ -37,8 +37,8 @@ const PART_SEPARATORS = /[\s:/@?&=;,"'<>{}[\]]+/;
 const PROSE_WORD = /^\p{L}{1,12}[.!)]?$/u;
 /** Matches a port, a size, a duration, a version or an IPv4 address. */
 const SMALL_QUANTITY = /^(\d{1,5}[a-z%]{0,3}|v?\d{1,3}(\.\d{1,3}){1,3})$/i;
-/** Matches an absolute path or a list of such paths, and captures the first directory. */
-const FILE_PATH = /^(\/[\w.-]+)[\w.@+/: -]*$/;
+/** Matches an absolute path or a list of such paths, and captures the first directory. No mail address fits. */
+const FILE_PATH = /^(\/[\w.-]+)(?:[\w.+/: -]|(?<=\/)@)*$/;
 /** The directories that are usual in containers, although this machine may not have them. */
 const CONTAINER_DIRECTORIES = ['/app', '/data'];
 /**
