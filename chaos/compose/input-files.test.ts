@@ -68,6 +68,9 @@ it.each([
   ['target', `${TARGET}expected-error: queue\u00A0is full`, 'no-break space'],
   ['target', `${TARGET}expected-error: !ready`, 'must be in quotes'],
   ['target', `${TARGET}assertion: "\\bdouble\\b"`, 'single quotes'],
+  ['target', `${TARGET}assertion: /twice/i`, ':6: a pattern has no slashes or flags'],
+  ['target', `${TARGET}assertion: order #1 twice`, ':6: # begins a comment'],
+  ['scenario', `${SCENARIO}  - { link: db, match: "\\bINSERT", lose: response }`, ':4: in double quotes'],
   ['target', `${TARGET}variables: { version: 1.10 }`, '1.10 would become 1.1. Put it in quotes'],
   ['scenario', `${SCENARIO}claims: { availability: 5 }`, 'claims.availability: 5 needs a unit'],
   ['scenario', `${SCENARIO}    after: 2`, ':4: steps.0.after: 2 needs a unit'],
@@ -93,17 +96,29 @@ it('takes a large bare number for milliseconds, and leaves prose alone', async (
   });
 });
 
-it.each(['api -> db: a->b', 'api->db: a->b', 'api => db: a->b', 'api\u00A0→\u00A0db:\u00A0a->b'])(
-  'reads the point %j of a baseline with its arrow',
-  async (point) => {
-    const text = `${BASELINE.replace('api → db: *', point)}unreached: [{ point: '${point}', reason: rare }]`;
+it.each([
+  ['/orders/items # a route', /\/orders\/items/s],
+  ["'(?i:twice) #1'", /(?i:twice) #1/s],
+  ['>\n  stored\n  twice\n', /stored twice/s],
+])('reads the pattern %j', async (source, assertion) => {
+  expect(await read('target', `${TARGET}assertion: ${source}`)).toMatchObject({ assertion });
+});
 
-    expect(await read('baseline', text)).toMatchObject({
-      findings: [{ points: ['api → db: a->b'] }],
-      unreachedPoints: ['api → db: a->b'],
-    });
-  },
-);
+it.each([
+  '[api → db: a->b]',
+  'api > db:  a->b',
+  'api -> db: a->b',
+  'api->db: a->b',
+  'api => db: a->b',
+  'api\u00A0→\u00A0db:\u00A0a->b',
+])('reads the point %j of a baseline with its arrow', async (point) => {
+  const text = `${BASELINE.replace('api → db: *', point)}unreached: [{ point: '${point}', reason: rare }]`;
+
+  expect(await read('baseline', text)).toMatchObject({
+    findings: [{ points: ['api → db: a->b'] }],
+    unreachedPoints: ['api → db: a->b'],
+  });
+});
 
 async function createTarget() {
   return createComposeTarget(await readTargetDescription('target.yml', TARGET));

@@ -36,10 +36,11 @@ import type { Variables } from './template.ts';
 
 const FilePath = z.string().min(1).max(1_000);
 
-const FailurePattern = Pattern.refine(
-  ({ source }) => !source.includes('\b'),
-  'in double quotes, \\b is a backspace. Put the pattern in single quotes',
-);
+/** A YAML block ends with a line break, which is no part of the pattern. */
+const FailurePattern = z
+  .string()
+  .overwrite((source) => source.replace(/\n$/, ''))
+  .pipe(Pattern);
 
 const MAX_PORT = 65_535;
 const INVALID_PORT_MESSAGE = 'must be a port from 1 to 65535, like 8080 or 7946/udp';

@@ -119,12 +119,17 @@ export class Baseline {
   }
 }
 
-/** Few keyboards have the arrow of a point's name. Only the part before the first colon can have that arrow. */
+/**
+ * Few keyboards have the arrow of a point's name. Only the part before the first colon can have that arrow. Reports put
+ * the name in brackets, which are easily copied with it.
+ */
 export function normalizePointName(name: string): string {
   return name
     .normalize()
     .replaceAll(/\p{Zs}/gu, ' ')
-    .replace(/^([^:]*?) *(?:[-–—=]+>|[→⟶⇒➔➜]) */, '$1 → ');
+    .replace(/^\[(.*)\]$/, '$1')
+    .replace(/^([^:]*?) *(?:[-–—=]*>|[→⟶⇒➔➜]) */, '$1 → ')
+    .replace(/^([^:]* → [^:]*?) *: +/, '$1: ');
 }
 
 /** Lists the trials that cause a finding. Before it has been reproduced, any of its suspects may be the cause. */

@@ -1,6 +1,7 @@
 /**
  * Finds the slips in a typed or saved YAML file that the parser would silently read as something else, or would report
- * without their cause: another encoding, characters from a word processor, and decimal commas.
+ * without their cause: another encoding, characters from a word processor, decimal commas, and regular expressions
+ * that YAML has changed.
  */
 import { isPair, isScalar, visit } from 'yaml';
 import type { Document, Scalar } from 'yaml';
@@ -14,6 +15,8 @@ export interface TextProblem {
 const ENCODING_ADVICE = 'Save the file as UTF-8';
 /** The values of these keys are prose or data, in which any character may be meant. */
 const FREE_TEXT_KEYS = new Set(['hypothesis', 'reason', 'except', 'body']);
+/** The values of these keys are regular expressions that are searched in a command's output or in a request. */
+const PATTERN_KEYS = new Set(['assertion', 'expected-error', 'match']);
 /** Matches the spaces that YAML does not treat as spaces, the characters without a width, and the full-width colon. */
 const LOOKALIKE_CHARACTER = /(?! )[\p{Zs}\u00AD\u200B\u200E\u200F\u2060\uFEFF\uFF1A]/u;
 /** Matches the curly quotes and the list markers of a word processor. */
@@ -36,8 +39,10 @@ export function findTextProblems(text: string, document: Document): readonly Tex
       const keys = ancestors.filter(isPair).map(({ key }) => String(isScalar(key) ? key.value : key));
       const source = text.slice(start, end);
 
+      const isPattern = role === 'value' && PATTERN_KEYS.has(keys.at(-1) ?? '');
       const problem =
         findEncodingProblem(source) ??
+        (isPattern ? findPatternProblem(scalar) : null) ??
         findTypingProblem(scalar, source, {
           keys,
           isKey: role === 'key',
@@ -54,6 +59,20 @@ function findEncodingProblem(source: string): TextProblem | null {
   const offset = source.indexOf('\uFFFD');
   if (offset === -1) return null;
   return { offset, message: `this text is not in UTF-8, but perhaps in Windows-1252. ${ENCODING_ADVICE}` };
+}
+
+function findPatternProblem({ type, value, comment }: Scalar): TextProblem | null {
+  const pattern = String(value);
+  const slips = [
+    [pattern.includes('\b'), 'in double quotes, \\b is a backspace. Put the pattern in single quotes'],
+    [
+      /^\/.+\/[gm]*i[gm]*$/.test(pattern),
+      'a pattern has no slashes or flags. To ignore case, write (?i:text)',
+    ],
+    [type === 'PLAIN' && /^\d/.test(comment ?? ''), '# begins a comment. Put the pattern in single quotes'],
+  ] as const;
+  const [, message] = slips.find(([hasSlip]) => hasSlip) ?? [];
+  return message === undefined ? null : { offset: 0, message };
 }
 
 /** @param place.keys The keys that lead to the scalar, the outermost first. */
