@@ -150,7 +150,7 @@ describe('a node whose disk is full', () => {
         last += 1;
 
       expect(await leave()).toBe(EXIT_CODE.refused);
-      expect(await put('stays')).toBe(201);
+      expect(await put('stays', '?w=1')).toBe(201);
 
       rmSync(join(disk, 'ballast'));
       expect(await leave()).toBe(EXIT_CODE.ok);

@@ -93,7 +93,7 @@ it.each([
       nodes,
       BUDGET_MS,
     );
-    await fill(a, 1_000);
+    await fill(a, 1_000, 300, '?w=1');
     await stop(a);
     damage(a);
     a.node.start(a.env);
@@ -105,7 +105,7 @@ it.each([
 
     // A write of its own and a restart do not make a new node an old one.
     const b = newcomers[0] ?? a;
-    await fill(b, 1);
+    await fill(b, 1, 300, '?w=1');
     await stop(b);
     const restartedAt = b.node.output.length;
     b.node.start(b.env);

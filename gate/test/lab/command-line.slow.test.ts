@@ -42,7 +42,7 @@ describe('npm run chaos', () => {
     );
     expect(gate.output).toMatch(/^- p2p-start +skipped: .*\n✓ p2p-cut .*\n✓ halves .*\n✓ node-kill /m);
     expect(gate.output).toMatch(
-      /^scenarios not run \(24\): swarm, clock-jump, crowd, .*\n.*npm run chaos:full$/m,
+      /^scenarios not run \(25\): swarm, clock-jump, crowd, .*\n.*npm run chaos:full$/m,
     );
     expect(gate.output.split('\n').length).toBeLessThanOrEqual(30);
   });
@@ -119,7 +119,7 @@ describe('npm run chaos', () => {
 
       const { code, output } = await chaos('verify', 'quick.tar.gz', '--whole-gate');
       expect(output).toMatch(scopeLine);
-      expect(output).toMatch(/^PARTIAL: 24 .*^INTACT.*^NOT THE WHOLE GATE/ms);
+      expect(output).toMatch(/^PARTIAL: 25 .*^INTACT.*^NOT THE WHOLE GATE/ms);
       expect(code).toBe(2);
     },
     LIMIT_MS,
