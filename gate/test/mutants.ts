@@ -656,7 +656,8 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'the ledger settles a payment that no node outside its site has',
     promise: null,
     edits: [{ point: 'ledger-offsite', code: () => "return 'offsite';" }],
-    scenario: 'site-loss',
+    // In `site-loss`, a busy machine may decide no payment between the cut and the destruction.
+    scenario: 'site-return',
     caughtBy: 'money-kept',
   },
   {
