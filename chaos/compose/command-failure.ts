@@ -35,8 +35,10 @@ const MAX_QUOTED_VALUE_LINES = 6;
 const LAST_LINES_COUNT = 3;
 
 /** A test that does not check the status gets such values from an error response. */
-const UNTELLING_VALUE =
-  /^(?:true|false|truthy|undefined|null|none|<?nil>?|NaN|b?''|""|\{\}|hidden)$|\berror\b|\bdetail["']?:|not found|\btext\/(?:html|plain)/i;
+const UNTELLING_VALUES = [
+  /^(?:true|false|truthy|undefined|null|none|<?nil>?|NaN|b?''|""|\{\}|hidden)$/i,
+  /\berror\b|\bdetail["']?:|not found|\btext\/(?:html|plain)/i,
+];
 /** Matches a list of records, or a record that a diff adds to a list. A record may store an earlier error. */
 const RECORDS = /^(?:\[\s*\{|(?:Object )?\{\n)/;
 
@@ -113,7 +115,7 @@ function classifyError(lines: readonly string[]): FailureKind {
   if (showsFailedRequest(values)) return 'expected';
 
   const { actual, expected } = values;
-  if (UNTELLING_VALUE.test(actual) || UNTELLING_VALUE.test(expected))
+  if (UNTELLING_VALUES.some((pattern) => pattern.test(actual) || pattern.test(expected)))
     return hasRequestError ? 'expected' : 'undecided';
 
   // Some libraries do not say which value is the expected one, so a test may have written them in reverse order.

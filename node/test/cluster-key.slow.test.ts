@@ -39,7 +39,7 @@ it.each(['AETHEL_P2P_TOPIC', 'AETHEL_CLUSTER_NAME'])(
       nodes,
       BUDGET_MS,
     );
-    expect((await talk(keyUrl(urlOf(places[1]), 'k'), 'DELETE')).status).toBe(200);
+    expect((await talk(keyUrl(urlOf(places[1]), 'k'), 'DELETE')).status).toBe(202);
     for (const place of places) expect(await statusOf(place)).toMatchObject({ peers: [], sync_mode: 'NONE' });
     expect((await talk(keyUrl(urlOf(places[0]), 'k'))).body).toMatchObject({
       value: 'of a',

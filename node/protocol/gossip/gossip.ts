@@ -155,7 +155,7 @@ export class Gossip {
   readonly #hedger: Hedger;
   /**
    * The members whose latest direct request for an acknowledgement has failed over HTTP, and that have not responded to
-   * gossip since. A failure that was remembered for longer would send the next hedge over the lung that has just failed.
+   * gossip since. If the failure were remembered for longer, the next hedge would use the lung that has just failed.
    */
   readonly #membersWithHttpFailure = new Set<NodeId>();
   /** The members whose latest response was a refusal to store records. */
