@@ -124,7 +124,7 @@ async function isHealing(url: string): Promise<boolean> {
 async function filled(nodes: NodeProcess[], more: Readonly<Record<string, string>>) {
   const { node, env, stateDir, url } = await startedNode(nodes, more);
   for (let n = 0; n < KEYS; n += 1) {
-    expect((await talk(keyUrl(url, `key-${n}`), 'PUT', { value: valueOf(n) })).status).toBe(201);
+    expect((await talk(`${keyUrl(url, `key-${n}`)}?w=1`, 'PUT', { value: valueOf(n) })).status).toBe(201);
   }
   await stop(node);
   return { node, env, file: join(stateDir, 'store', 'data.mdb'), url };

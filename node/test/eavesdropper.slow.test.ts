@@ -42,7 +42,8 @@ needs(LOOPBACK_RANGE).it.each([
       const key = `secret-key-${n}`;
       const value = `secret-value-${n}-${'x'.repeat(n)}`;
       const { status, body } = await talk(keyUrl(urls[n % 3] ?? '', key), 'PUT', { value });
-      expect(status).toBe(201);
+      // The first writes may come before the members have met.
+      expect([201, 202]).toContain(status);
       secrets.add(String(body['merkle_root']));
     }
     const last = `secret-key-${WRITES - 1}`;

@@ -93,7 +93,7 @@ async function fill(url: string, value: string): Promise<readonly string[]> {
       key: `${new URL(url).port}-${keys.length + n}`,
       value,
     }));
-    const { status } = await talk(`${url}/api/lattice/state`, 'POST', { entries });
+    const { status } = await talk(`${url}/api/lattice/state?w=1`, 'POST', { entries });
     if (status === 507) return keys;
     expect(status).toBe(200);
     keys.push(...entries.map(({ key }) => key));
@@ -103,7 +103,9 @@ async function fill(url: string, value: string): Promise<readonly string[]> {
 
 async function remove(url: string, keys: readonly string[]): Promise<void> {
   for (let n = 0; n < keys.length; n += 20) {
-    const answers = await Promise.all(keys.slice(n, n + 20).map((key) => talk(keyUrl(url, key), 'DELETE')));
+    const answers = await Promise.all(
+      keys.slice(n, n + 20).map((key) => talk(`${keyUrl(url, key)}?w=1`, 'DELETE')),
+    );
     expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
   }
 }

@@ -101,7 +101,7 @@ it('a member with less room stops taking, says so, and takes the rest once there
   expect(demand.status).toBe(504);
 
   for (const key of written.slice(0, KEYS - 5))
-    expect((await talk(keyUrl(large.url, key), 'DELETE')).status).toBe(200);
+    expect((await talk(`${keyUrl(large.url, key)}?w=1`, 'DELETE')).status).toBe(200);
   await until(
     async () => !/missing here/.test(String((await talk(`${small.url}/ready`)).body['warnings'])) || null,
     nodes,
@@ -114,7 +114,7 @@ it('a member with less room stops taking, says so, and takes the rest once there
 }, 90_000);
 
 function put(url: string, key: string): Promise<Answer> {
-  return talk(keyUrl(url, key), 'PUT', { value: VALUE });
+  return talk(`${keyUrl(url, key)}?w=1`, 'PUT', { value: VALUE });
 }
 
 /** @returns the keys that were taken */
