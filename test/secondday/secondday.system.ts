@@ -73,7 +73,7 @@ it('goes on alone after up without --scale, also through down and up', async () 
   expect(idsOf(again)).toEqual(idsOf(alone));
   // What the others acknowledged before they left may not have reached it.
   const written = new Map([...acknowledged()].filter(([key]) => !before.has(key)));
-  expect(await audit(urlsOf(again), written, signal)).toBeNull();
+  expect(await audit(urlsOf(again), written, signal, byOne.headers)).toBeNull();
   resumeWriters();
   await first.up(REPLICAS);
   await expectWhole();
@@ -134,7 +134,7 @@ async function expectWhole(): Promise<void> {
   expect(idsOf(replicas)).toEqual(identities);
   expect(await freshWrites(writers, signal)).toBeNull();
   await pauseWriters();
-  expect(await audit(urlsOf(replicas), acknowledged(), signal)).toBeNull();
+  expect(await audit(urlsOf(replicas), acknowledged(), signal, byOne.headers)).toBeNull();
 }
 
 function resumeWriters(): void {
