@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
-import { writeComposeFile } from './compose.ts';
+import { createComposeError, writeComposeFile } from './compose.ts';
 
 it('keeps the values of a project out of its compose file, and removes the file', () => {
   const written = writeComposeFile({ services: { db: { labels: { PASSWORD: 'hun$$ter2', init: true } } } });
@@ -26,4 +26,10 @@ needs(POSIX_SHELL).it('spreads a long value over variables that a program can be
     encoding: 'utf8',
   });
   expect(output === content).toBe(true);
+});
+
+it.each(['types.SSHKey', '*types.SSHKey'])('names the feature behind the error about %s', (type) => {
+  const output = `json: error calling MarshalJSON for type ${type}: invalid character ':' after top-level value`;
+
+  expect(createComposeError(output).message).toMatch(/`build\.ssh`.*`ssh: \[default\]`/);
 });

@@ -69,6 +69,13 @@ export async function runDockerCompose(
 
 /** Creates an error whose message contains the last lines of Compose's output. */
 export function createComposeError(output: string): BadFileError {
+  if (/MarshalJSON for type \*?types\.SSHKey/.test(output)) {
+    return new BadFileError(
+      'the lab cannot read a project whose `build.ssh` has the path of a key, because Compose cannot print it as ' +
+        'JSON. Add the key to your SSH agent, and write `ssh: [default]`',
+    );
+  }
+
   const lastLines = output.trim().split('\n').slice(-MAX_ERROR_LINES);
   return new BadFileError(`docker compose: ${lastLines.join('\n')}`);
 }
