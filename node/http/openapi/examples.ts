@@ -38,7 +38,12 @@ export const EXAMPLES: Readonly<Record<string, CallExample>> = {
   getHealth: { response: { status: 'healthy' } },
   getReadiness: { response: { status: 'ready', reasons: [], warnings: [] } },
   getIdentity: {
-    response: { success: true, peer_id: SAMPLE_NODE_ID, listen_addrs: ['/ip4/127.0.0.1/tcp/9000'] },
+    response: {
+      success: true,
+      peer_id: SAMPLE_NODE_ID,
+      listen_addrs: ['/ip4/127.0.0.1/tcp/9000'],
+      time: 1_790_000_000_000,
+    },
   },
   listNodes: { response: { success: true, nodes: ['http://127.0.0.1:8002'], count: 1 } },
   getState: {
