@@ -37,6 +37,8 @@ interface HostObservations {
   lastMessageScaledMs: Record<LungName, number | null>;
   /** For each peer, the running time of the last message that the host has received from it over P2P. */
   readonly lastP2pMessageRunningMs: Map<NodeId, number>;
+  /** The peers that the host has dismissed. It drops their messages, so their links rightly count as silent. */
+  readonly dismissedPeers: Set<NodeId>;
   /** For each peer, the virtual time at which its latest clock reading arrived. */
   readonly lastClockReadingAt: Map<NodeId, number>;
   /** For each peer, the virtual time of its first trustworthy clock reading since the host's clock was changed. */
@@ -114,6 +116,12 @@ export class ModeChecker {
    * @returns A description of the violation, or null if there is none.
    */
   checkEvent(host: Host, event: LatticeEvent, now: number): string | null {
+    if (event.type === 'member') {
+      const { dismissedPeers } = this.#getObservations(host, now);
+      if (event.reason === 'dismissed') dismissedPeers.add(event.peer);
+      else dismissedPeers.delete(event.peer);
+    }
+
     const isP2pDeath = event.type === 'peer' && event.to === 'dead' && event.lung === 'p2p';
     if (!isP2pDeath || !event.reason.startsWith('silent')) return null;
 
@@ -171,7 +179,8 @@ export class ModeChecker {
     observations.lastMessageScaledMs[lung] = observations.scaledMs;
     if (lung !== 'p2p') return;
 
-    if ('peer' in input) observations.lastP2pMessageRunningMs.set(input.peer, observations.runningMs);
+    if ('peer' in input && !observations.dismissedPeers.has(input.peer))
+      observations.lastP2pMessageRunningMs.set(input.peer, observations.runningMs);
     // `suspectMs` is the silence after which a link is in doubt, but does not yet count as dead.
     if (silenceMs > this.#options.detector.suspectMs) {
       observations.p2pSteadySinceScaledMs = observations.scaledMs;
@@ -264,6 +273,7 @@ export class ModeChecker {
       scaledMs: 0,
       lastMessageScaledMs: { p2p: null, http: null },
       lastP2pMessageRunningMs: new Map(),
+      dismissedPeers: new Set(),
       lastClockReadingAt: new Map(),
       firstClockReadingAt: new Map(),
       trustClockReadingsFrom: 0,
