@@ -257,7 +257,7 @@ export function createProjectCopy(
     if (service.pre_start !== undefined) {
       serviceCopy.pre_start = service.pre_start.map((hook) => {
         // A hook without an image runs the service's image.
-        const hookImage = hook.image === undefined ? builtImage : findBuildOf(hook.image, project, target);
+        const hookImage = hook.image === undefined ? builtImage : findImageBuild(hook.image, project, target);
         return copyContainerSettings(hook, hookImage, project, target);
       });
     }
@@ -307,7 +307,7 @@ export function findBuiltImage(
 ): string | undefined {
   if (isBuilt(serviceName, project, target))
     return `aethel-target/${target.name}-${serviceName.toLowerCase()}`;
-  return findBuildOf(project.services[serviceName]?.image, project, target);
+  return findImageBuild(project.services[serviceName]?.image, project, target);
 }
 
 /**
@@ -384,7 +384,7 @@ function copyContainerSettings(
 
   if (settings.volumes !== undefined) {
     copy.volumes = settings.volumes.map((mount) => {
-      const mountedImage = mount.type === 'image' ? findBuildOf(mount.source, project, target) : undefined;
+      const mountedImage = mount.type === 'image' ? findImageBuild(mount.source, project, target) : undefined;
       return mountedImage === undefined ? mount : { ...mount, source: mountedImage };
     });
   }
@@ -418,7 +418,11 @@ function isBuilt(serviceName: string, project: Project, target: BuildSettings): 
 }
 
 /** Returns the name of the copy's own build of an image. A container may use an image that another service builds. */
-function findBuildOf(image: string | undefined, project: Project, target: BuildSettings): string | undefined {
+function findImageBuild(
+  image: string | undefined,
+  project: Project,
+  target: BuildSettings,
+): string | undefined {
   if (image === undefined) return undefined;
 
   const removeDefaultTag = (name?: string): string | undefined => name?.replace(/:latest$/, '');
