@@ -6,7 +6,13 @@
 import { listSymptoms } from '../record.ts';
 import type { Attempt, PlannedRun } from '../record.ts';
 import type { FailureEvidence } from '../state.ts';
-import { findOnlyTrial, haveCommonTrial, listDistinctTrials, omitTrials } from '../trial-lists.ts';
+import {
+  findOnlyTrial,
+  haveCommonTrial,
+  listDistinctTrials,
+  listInjectedTrials,
+  omitTrials,
+} from '../trial-lists.ts';
 import { getPoint, getTrialKey } from '../trial.ts';
 import type { Trial } from '../trial.ts';
 import { toCheckName } from './baseline.ts';
@@ -150,7 +156,7 @@ function conclude(
   const clearingAttempts = rules.categories.mayBeNoise(first.evidence.checker)
     ? attempts
     : [...consultedAttempts];
-  const passedTrials = clearingAttempts.flatMap(({ trials, failure }) => (failure === null ? trials : []));
+  const passedTrials = clearingAttempts.filter(({ failure }) => failure === null).flatMap(listInjectedTrials);
 
   const entriesBySighting = sightings.map((sighting) => {
     const isExplained = cause !== null && haveCommonTrial(sighting.suspects, cause.trials);

@@ -37,6 +37,18 @@ it('gives each operation of a route a point, but not each set of arbitrary field
   ]);
 });
 
+it('gives the requests without an operation a point beside the operations', () => {
+  const requests = [
+    createWrite('POST /api', { fields: ['edit'], operation: 'edit' }),
+    ...['a', 'b', 'c', 'd', 'e'].map((name) => createWrite('POST /api', { fields: [name] })),
+  ];
+
+  expect(Object.keys(listAims(requests))).toEqual([
+    'test → api: POST /api {a} (copies)',
+    'test → api: POST /api {edit} (copies)',
+  ]);
+});
+
 it('pairs the routes of one resource, and races at the earlier request', () => {
   const requests = [
     'POST /orders/1/cancel',

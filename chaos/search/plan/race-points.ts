@@ -67,12 +67,12 @@ function listWritingRoutes(link: Link): readonly Route[] {
 
 function createCopyPoints(link: Link, { name, requests }: Route): readonly FaultPoint[] {
   const fieldSets = Map.groupBy(requests, ({ operation }) => operation)
-    .entries()
-    .flatMap(([operation, sameRequests]) => {
+    .values()
+    .flatMap((sameRequests) => {
       const sets = new Map(
         sameRequests.flatMap(({ fields }) => (fields === undefined ? [] : [[fields.join(', '), fields]])),
       );
-      return sets.entries().take(sets.size <= MAX_FIELD_SETS ? sets.size : Number(operation !== undefined));
+      return sets.entries().take(sets.size <= MAX_FIELD_SETS ? sets.size : 1);
     })
     .toArray();
   const traits =

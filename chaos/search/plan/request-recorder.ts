@@ -4,7 +4,7 @@ import { observeRequests } from '../../compose/request-observer.ts';
 import type { ObservedRequest } from '../../compose/request-observer.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
-import { findOperation, listFieldNames } from '../../workloads/effects/http-text.ts';
+import { readShape } from '../../workloads/effects/http-text.ts';
 import { isCopyable } from '../../workloads/races/http-copies.ts';
 import type { RecordedRequest } from './message-types.ts';
 
@@ -31,10 +31,7 @@ export function recordRequests(
       at: performance.now(),
       isAfterReconnect: closesConnections,
       isBetweenCalls: isWorkloadIdle(),
-      ...(isCopyable(request) && {
-        fields: listFieldNames(request.text),
-        operation: findOperation(request.text),
-      }),
+      ...(isCopyable(request) && readShape(request.text)),
     };
     onRequest(entry);
     return entry;

@@ -1,4 +1,4 @@
-import { findOperation, hasFields, listFieldNames } from './http-text.ts';
+import { hasFields, readShape } from './http-text.ts';
 
 const JSON_TYPE = 'content-type: application/json';
 
@@ -14,18 +14,26 @@ it.each([
   [['••••••••'], format('POST /a', '{"margaret":1,"a@b.c":2,"id17":3}')],
   [[], format('POST /a', 'null')],
 ])('names the fields %j, and no value', (names, text) => {
-  expect(listFieldNames(text)).toEqual(names);
+  expect(readShape(text).fields).toEqual(names);
 });
 
 it.each([
   ['addItemToOrder', format('POST /graphql', '{"query":"mutation { order: addItemToOrder { id } }"}')],
   [undefined, format('POST /graphql', '{"query":"query { orders { id } }"}')],
-  ['model.order.create', format('POST /', '{"method":"model.order.create","params":[]}')],
+  ['model.order.create', format('POST /', '{"id":1,"method":"model.order.create","params":[]}')],
+  ['notify', format('POST /', '{"jsonrpc":"2.0","method":"notify"}')],
+  ['Pay', format('POST /graphql', '{"operationName":"Pay","extensions":{"persistedQuery":{}}}')],
+  [
+    'Pay',
+    format('POST /graphql', '{"operationName":"Pay","query":"fragment F on A { a } mutation Pay { p }"}'),
+  ],
+  [undefined, format('POST /surgeries', '{"operationName":"margaret","query":"knee"}')],
+  [undefined, format('POST /payments', '{"method":"margaret","params":{},"amount":1}')],
   [undefined, format('POST /payments', '{"method":"card"}')],
   ['edit', format('POST /api.php?action=edit', '')],
   ['••••••••', format('POST /api.php', '{"action":"margaret"}')],
 ])('finds the operation %s', (operation, text) => {
-  expect(findOperation(text)).toBe(operation);
+  expect(readShape(text).operation).toBe(operation);
 });
 
 it.each([

@@ -5,36 +5,30 @@ import { isPlainName, mask } from '../../core/util/plain-words.ts';
 export const HEAD_END = '\r\n\r\n';
 /** A key with a digit is more likely an id than the name of a field. */
 const FIELD_NAME_PATTERN = /^[A-Za-z_][A-Za-z_.-]{0,59}$/;
+const GRAPHQL_PATTERN = /^\s*(?:#|\{|(?:query|mutation|fragment)\b)/;
 /** Captures the first field of a mutation of GraphQL, after an optional alias. */
 const MUTATION_PATTERN = /^\s*mutation\b[^{]*\{\s*(?:\w+\s*:\s*)?(\w+)/;
 
-/** Lists the names of a request's fields, which tell an order with a coupon from one without. They may be shared. */
-export function listFieldNames(text: string): readonly string[] {
-  const names = [
-    ...readFields(text).keys().filter(isFieldName).map(maskFieldName),
-    findOperation(text) ?? [],
-  ];
-  return [...new Set(names.flat())].toSorted();
+/** What tells the requests of one route apart. It has no values, and may be shared. */
+export interface RequestShape {
+  /** The names of the fields and of the operation, which tell an order with a coupon from one without. */
+  readonly fields: readonly string[];
+  /** Set for an API that has one route for all: GraphQL, JSON-RPC, or one with an `action`. */
+  readonly operation: string | undefined;
 }
 
-/** Returns whether a request has exactly these fields. A name that `listFieldNames` masks may be given either way. */
+export function readShape(text: string): RequestShape {
+  const fields = readFields(text);
+  const operation = findOperation(fields);
+  const names = [...fields.keys().filter(isFieldName).map(maskFieldName), operation ?? []];
+  return { fields: [...new Set(names.flat())].toSorted(), operation };
+}
+
+/** Returns whether a request has exactly these fields. A name that `readShape` masks may be given either way. */
 export function hasFields(text: string, expectedNames: readonly string[]): boolean {
-  const names = listFieldNames(text);
+  const names = readShape(text).fields;
   const maskedNames = expectedNames.map((name) => (names.includes(name) ? name : maskFieldName(name)));
   return new Set(maskedNames).symmetricDifference(new Set(names)).size === 0;
-}
-
-/** Returns the operation of an API that has one route for all: GraphQL, JSON-RPC, or one with an `action`. */
-export function findOperation(text: string): string | undefined {
-  const fields = readFields(text);
-  // Like the name of a table, these come from the program. Without `params`, a method is more likely one of payment.
-  const identifier = [
-    MUTATION_PATTERN.exec(String(fields.get('query')))?.[1],
-    fields.get('operationName'),
-    fields.has('params') ? fields.get('method') : undefined,
-  ].find(isFieldName);
-  const action = fields.get('action');
-  return identifier ?? (isFieldName(action) ? maskFieldName(action) : undefined);
 }
 
 /** Returns the path of a request, with its query. */
@@ -67,6 +61,21 @@ function readFields(text: string): ReadonlyMap<string, unknown> {
   const formFields = isForm ? new URLSearchParams(body) : [];
   const bodyFields = typeof json === 'object' ? Object.entries(json ?? {}) : formFields;
   return new Map<string, unknown>([...new URLSearchParams(getTarget(text).split('?')[1]), ...bodyFields]);
+}
+
+function findOperation(fields: ReadonlyMap<string, unknown>): string | undefined {
+  const query = String(fields.get('query'));
+  const isGraphQl =
+    GRAPHQL_PATTERN.test(query) || JSON.stringify(fields.get('extensions'))?.includes('persistedQuery');
+  const isJsonRpc = fields.has('jsonrpc') || (fields.has('params') && fields.has('id') && fields.size === 3);
+  // Like the name of a table, these come from the program. In any other request, they may be a user's text.
+  const identifier = [
+    MUTATION_PATTERN.exec(query)?.[1],
+    isGraphQl ? fields.get('operationName') : undefined,
+    isJsonRpc ? fields.get('method') : undefined,
+  ].find(isFieldName);
+  const action = fields.get('action');
+  return identifier ?? (isFieldName(action) ? maskFieldName(action) : undefined);
 }
 
 function maskFieldName(name: string): string {
