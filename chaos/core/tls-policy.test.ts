@@ -23,6 +23,19 @@ it('opens only the links that have worked once a run has passed', () => {
   expect([PAYMENTS, DB].map((link) => policy.shouldOpen(link))).toEqual([true, false]);
 });
 
+it.each([
+  ['opened', true],
+  ['client-refused', false],
+] as const)(
+  'opens the link of a new client if that of another one has the state %s: %s',
+  (state, isOpened) => {
+    const policy = new TlsPolicy('learning');
+    policy.restore([{ ...PAYMENTS, state }]);
+
+    expect(policy.shouldOpen({ ...PAYMENTS, from: 'worker' })).toBe(isOpened);
+  },
+);
+
 it.each<[TlsReport, boolean]>([
   [LEFT, true],
   [{ outcome: 'unknown-protocol', isConnectionBroken: false }, true],

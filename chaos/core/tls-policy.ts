@@ -30,7 +30,7 @@ export class TlsPolicy {
   /**
    * - `learning`: No fault is active, so each link is tried, and any sign of a refusal counts.
    * - `trying`: Each link is tried, but faults may close connections.
-   * - `settled`: Only the links that have worked are opened.
+   * - `settled`: Only the links that have worked are opened, and new links to a port at which all others have.
    */
   #phase: 'learning' | 'trying' | 'settled';
   /** Whether the current traffic differs from what it will be with the obstacles that are known now. */
@@ -51,7 +51,12 @@ export class TlsPolicy {
   mayOpen(link: TlsLink): boolean {
     if (this.isExcluded(link)) return false;
     const state = this.#statesByLink.get(toKey(link))?.state;
-    return state === undefined ? this.#phase !== 'settled' : state === 'opened';
+    if (state !== undefined) return state === 'opened';
+    if (this.#phase !== 'settled') return true;
+
+    // A worker may call a provider only to repair what a fault has left.
+    const otherLinks = this.links.filter(({ to, port }) => to === link.to && port === link.port);
+    return otherLinks.length > 0 && otherLinks.every((other) => other.state === 'opened');
   }
 
   /** Decides about a TLS connection that a client is beginning. */
@@ -103,7 +108,7 @@ export class TlsPolicy {
     return true;
   }
 
-  /** Continues with the links of an earlier policy, and opens no others. */
+  /** Continues with the links of an earlier policy, as a settled one. */
   restore(links: readonly TlsLinkState[]): void {
     for (const link of links) this.#statesByLink.set(toKey(link), link);
     this.#phase = 'settled';
