@@ -9,12 +9,22 @@ import { CallTracker } from '../core/history/call.ts';
 import type { Call } from '../core/history/call.ts';
 import { LAB_EVENTS } from '../core/history/events.ts';
 import { COMMAND_CALL_NAME } from '../workloads/custom/history.ts';
-import { findUnavoidableRepetition } from '../workloads/effects/checkers.ts';
+import { findUnavoidableRepetition, findUnfinishedRequest } from '../workloads/effects/checkers.ts';
+import { EFFECT_EVENTS } from '../workloads/effects/history.ts';
 import { COMMAND_FAILURE_KINDS } from './error-kind.ts';
+import type { FailureKind } from './error-kind.ts';
 
 /** The output that the history records for a failed command. A command that the lab has aborted has none. */
 const FailedCommandOutput = z.object({ failure: z.enum(COMMAND_FAILURE_KINDS) });
 export type FailedCommandOutput = z.infer<typeof FailedCommandOutput>;
+
+/** When those requests of the command began whose effects may explain a failed test. */
+interface RequestTimes {
+  /** No design could have kept them from sending a mail twice. */
+  readonly repeated: number[];
+  readonly delayed: number[];
+  readonly unfinished: number[];
+}
 
 export const assertionsChecker: Checker = {
   name: 'assertions',
@@ -23,7 +33,7 @@ export const assertionsChecker: Checker = {
   begin: () => {
     const callTracker = new CallTracker();
     const calls: Call[] = [];
-    const repetitionTimes: number[] = [];
+    const requestTimes: RequestTimes = { repeated: [], delayed: [], unfinished: [] };
     // Until the mark `steady`, the project is still starting, and the command may fail in any way.
     let isSteady = false;
 
@@ -35,21 +45,31 @@ export const assertionsChecker: Checker = {
         if (isSteady && call?.f === COMMAND_CALL_NAME) calls.push(call);
 
         const repeatedAt = findUnavoidableRepetition(op);
-        if (repeatedAt !== null) repetitionTimes.push(repeatedAt);
+        if (repeatedAt !== null) requestTimes.repeated.push(repeatedAt);
+        const unfinishedAt = findUnfinishedRequest(op);
+        if (unfinishedAt !== null) requestTimes.unfinished.push(unfinishedAt);
+        if (EFFECT_EVENTS.delays.is(op)) requestTimes.delayed.push(...op.value);
       },
-      evaluate: () => evaluateCalls(calls, repetitionTimes),
+      evaluate: () => evaluateCalls(calls, requestTimes),
     };
   },
 };
 
-/** @param repetitionTimes When the requests began that no design could have kept from sending a mail twice. */
-function evaluateCalls(calls: readonly Call[], repetitionTimes: readonly number[]): Finding {
+/** A test that has given up waiting is excused only if the lab has seen the work arrive later. */
+function judgeFailure(call: Call, { repeated, delayed, unfinished }: RequestTimes): FailureKind {
+  const isDuringCall = (time: number): boolean => call.invokedAt <= time && time <= call.endedAt;
+  if (repeated.some(isDuringCall)) return 'expected';
+
+  const kind = FailedCommandOutput.safeParse(call.output).data?.failure ?? 'expected';
+  if (kind !== 'late') return kind;
+  return delayed.some(isDuringCall) && !unfinished.some(isDuringCall) ? 'expected' : 'undecided';
+}
+
+function evaluateCalls(calls: readonly Call[], requestTimes: RequestTimes): Finding {
   const failedCalls = calls.filter((call) => call.outcome !== 'ok');
-  const isExcused = ({ invokedAt, endedAt }: Call): boolean =>
-    repetitionTimes.some((time) => invokedAt <= time && time <= endedAt);
   const { assertion: assertionCalls = [], undecided: undecidedCalls = [] } = Object.groupBy(
-    failedCalls.filter((call) => !isExcused(call)),
-    (call) => FailedCommandOutput.safeParse(call.output).data?.failure ?? 'expected',
+    failedCalls,
+    (call) => judgeFailure(call, requestTimes),
   );
 
   const [undecidedCall] = undecidedCalls;

@@ -111,6 +111,7 @@ function classifyErrors(
   if (wrongValue === undefined)
     return (
       failures.findLast(({ kind }) => kind === 'undecided') ??
+      failures.find(({ kind }) => kind === 'late') ??
       failures[0] ?? { kind: 'undecided', quote: name }
     );
 
@@ -130,9 +131,12 @@ function classifyScript({ lines, errors }: FailedTest, knowledge: CommandKnowled
     .filter((message) => !message.every(isUsual))
     .map((message) => classifyErrors({ name: '', errors: parseErrors(message) }, knowledge));
 
-  const unexplained = failures.filter(({ kind }) => kind !== 'expected');
+  const unexplained = failures.filter(({ kind }) => kind !== 'expected' && kind !== 'late');
   if (unexplained.length === 0)
-    return failures[0] ?? { kind: 'undecided', quote: quote('', lines.slice(-1)) };
+    return (
+      failures.find(({ kind }) => kind === 'late') ??
+      failures[0] ?? { kind: 'undecided', quote: quote('', lines.slice(-1)) }
+    );
 
   const clearest = unexplained.find((failure) => ERROR_LINE.test(failure.quote)) ?? unexplained.at(-1);
   return { kind: 'undecided', quote: clearest?.quote ?? '' };

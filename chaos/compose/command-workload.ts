@@ -83,7 +83,7 @@ async function runCommand(
     quote = 'the output was too long to examine all failed tests, so let the command write a JUnit report';
   }
   // A command that the lab has ended reports nothing about the system, unless it had already seen a wrong value.
-  if (kind === 'undecided' && signal.aborted) kind = 'expected';
+  if (kind !== 'assertion' && signal.aborted) kind = 'expected';
 
   const value: FailedCommandOutput = { failure: kind };
   // The outcome is `info`, because a failed command may still have changed the system.

@@ -16,15 +16,19 @@ import { DEFAULT_SETTLE_LIMIT_MS } from '../workloads/custom/clients.ts';
 import { COMMAND_CALL_NAME } from '../workloads/custom/history.ts';
 import { attributeEffects, toSafeName } from '../workloads/effects/attribution.ts';
 import { EFFECT_CHECKS, TIMEOUTS_CLAIM } from '../workloads/effects/checkers.ts';
-import { listCourses } from '../workloads/effects/courses.ts';
+import { isDelayed, listCourses } from '../workloads/effects/courses.ts';
 import { EFFECT_CLAIMS, listDeviations, REPAIRABLE_CLAIMS } from '../workloads/effects/deviations.ts';
 import type { Deviation } from '../workloads/effects/deviations.ts';
 import { EFFECT_EVENTS, MAX_NAME_CHARS } from '../workloads/effects/history.ts';
 import type { RequestCourse } from '../workloads/effects/history.ts';
-import { findOperation } from '../workloads/effects/http-text.ts';
+import { readShape } from '../workloads/effects/http-text.ts';
 import { TrafficLog } from '../workloads/effects/traffic-log.ts';
 import type { LoggedRequest, ServicePeriod } from '../workloads/effects/traffic-log.ts';
-import { learnUsualEffects, MIN_SETTLING_MS } from '../workloads/effects/usual-effects.ts';
+import {
+  learnUsualEffects,
+  listIrregularRoutes,
+  MIN_SETTLING_MS,
+} from '../workloads/effects/usual-effects.ts';
 import type { UsualEffects } from '../workloads/effects/usual-effects.ts';
 import type { TargetCluster } from './cluster.ts';
 
@@ -144,6 +148,11 @@ class EffectObserver implements WorkloadClients {
     for (const course of recorded.slice(0, MAX_RECORDED_DEVIATIONS))
       history.add(EFFECT_EVENTS.deviation.createOp(course));
 
+    // Only the assertions of a command depend on the delays.
+    const delayed = courses.filter((course) => isDelayed(course, usual));
+    if (this.#cluster.target.command !== undefined && delayed.length > 0)
+      history.add(EFFECT_EVENTS.delays.createOp(delayed.map(({ startedAt }) => startedAt)));
+
     const backgroundEffects = [...new Set(usual.backgroundKinds.values())].map((text) =>
       text.slice(0, MAX_NAME_CHARS),
     );
@@ -152,6 +161,7 @@ class EffectObserver implements WorkloadClients {
         requestCount: courses.length,
         isCut: log.isFull,
         backgroundEffects,
+        irregularRoutes: listIrregularRoutes(usual),
       }),
     );
   }
@@ -205,7 +215,7 @@ class EffectObserver implements WorkloadClients {
         if (message?.isHttp !== true) return;
 
         const route = this.#toSafeName(message.name);
-        const operation = message.kind === 'write' ? findOperation(request.text) : undefined;
+        const operation = message.kind === 'write' ? readShape(request.text).operation : undefined;
         const fields = {
           route: operation === undefined ? route : `${route} {${operation}}`.slice(0, MAX_NAME_CHARS),
           to: this.#cluster.getServiceName(nodeName),

@@ -2,10 +2,13 @@
 import { hasFailureCode, mayCompareStatuses, namesStatus, showsFailureStatus } from './compared-statuses.ts';
 import { findComparedValues } from './compared-values.ts';
 import type { ComparedValues } from './compared-values.ts';
-import { mentionsRequestError, reportsRequestError } from './request-errors.ts';
+import { mentionsRequestError, reportsMissedDeadline, reportsRequestError } from './request-errors.ts';
 
-/** The kinds of failure, the most serious first: a wrong value, an error that may mean either, and a failed request. */
-export const COMMAND_FAILURE_KINDS = ['assertion', 'undecided', 'expected'] as const;
+/**
+ * The kinds of failure, the most serious first: a wrong value, an error that may mean anything, a test that has given
+ * up waiting for work, and a failed request.
+ */
+export const COMMAND_FAILURE_KINDS = ['assertion', 'undecided', 'late', 'expected'] as const;
 export type FailureKind = (typeof COMMAND_FAILURE_KINDS)[number];
 
 /** A test that does not check the status gets such values from an error response. */
@@ -42,7 +45,10 @@ const DURATION = /^(?:\d+m)?\d+(?:\.\d+)? ?(?:[mµn]?s)$/;
  */
 export function classifyError(lines: readonly string[], statement: string | null): FailureKind {
   const values = findComparedValues(lines);
-  if (values === null) return isFailedRequest(lines, statement) ? 'expected' : 'undecided';
+  if (values === null) {
+    if (isFailedRequest(lines, statement)) return 'expected';
+    return lines.some(reportsMissedDeadline) ? 'late' : 'undecided';
+  }
   if (showsFailureStatus(values, lines, statement) || hasReceivedError(values)) return 'expected';
 
   const { actual, expected } = values;

@@ -302,7 +302,7 @@ class RecoveryMonitor implements WorkloadClients {
       (this.#lastCommandCall?.endedAt ?? 0) >= healedAt ? this.#lastCommandCall : null;
     const call = await poll(findEndedCall, {
       everyMs: COMMAND_POLL_INTERVAL_MS,
-      budgetMs: this.#slowestCallMs,
+      budgetMs: CALLS_PER_RECOVERY * this.#slowestCallMs,
       signal: this.#context.signal,
       time: this.#context.time,
     });

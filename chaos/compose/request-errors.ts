@@ -42,12 +42,20 @@ const REQUEST_ERROR = new RegExp(
   'im',
 );
 
+/** Matches the words with which a test gives up waiting for work in the background. */
+const MISSED_DEADLINE =
+  /(?:\b(?:not|never|no|still)|n't) .*\b(?:in time\b|(?:within|after|in) \d[\d.]* ?(?:m?s|sec|second|min|minute|attempt|trie)s?\b)|gave up waiting|condition never satisfied/i;
+
 /** In `stored after the request timed out`, the error is only a circumstance. */
 const SUBORDINATE_CLAUSE = /\b(?:after|when|while|since|following)\b/i;
 const COMPLAINT = /\b(?:(?:al)?though|despite|twice|duplicated|but(?!:| (?:was|got|received)\b))\b/i;
 
 export function mentionsRequestError(text: string): boolean {
   return REQUEST_ERROR.test(text);
+}
+
+export function reportsMissedDeadline(text: string): boolean {
+  return MISSED_DEADLINE.test(text) && !COMPLAINT.test(text);
 }
 
 /** Returns whether the text is the error of a request, and not a complaint that merely mentions one. */

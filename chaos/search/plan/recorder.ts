@@ -17,7 +17,7 @@ import type { Layout } from '../../core/scenario/scenario.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
 import { createStartUpFault, startUp, traceStart } from '../../faults/start-up.ts';
 import { DATA_CHECKERS } from '../../workloads/adapter/index.ts';
-import { EFFECT_EVENTS } from '../../workloads/effects/history.ts';
+import { listUncomparedEffects } from '../../workloads/effects/checkers.ts';
 import { CallLog, listErrorExamples } from '../run/call-log.ts';
 import type { SweepLimits } from '../run/limits.ts';
 import { LoadMeter } from '../run/load-meter.ts';
@@ -75,8 +75,8 @@ interface ObservedRun {
   /** Null unless the run has passed. */
   readonly observation: Observation | null;
   readonly needsNewProjects: boolean;
-  /** The effects that the checks of effects leave out. */
-  readonly backgroundEffects: readonly string[];
+  /** What the checks of effects leave out. Each text completes the heading "Not checked". */
+  readonly uncomparedEffects: readonly string[];
   readonly isSpoiltByTls: boolean;
 }
 
@@ -234,7 +234,7 @@ export class Recorder {
 
     return this.#pool.use(request, async (project) => {
       const callLog = new CallLog();
-      const backgroundEffects: string[] = [];
+      const uncomparedEffects: string[] = [];
       let observation = null as Observation | null;
       const plan = this.#createPlan(async ({ lab: context }) => {
         observation = await observeClients(context, callLog, {
@@ -248,7 +248,7 @@ export class Recorder {
         preparation: { hasAllProxies: !isControl },
         onOperation: (op) => {
           callLog.add(op);
-          if (EFFECT_EVENTS.comparison.is(op)) backgroundEffects.push(...op.value.backgroundEffects);
+          uncomparedEffects.push(...listUncomparedEffects(op));
         },
       });
 
@@ -257,14 +257,14 @@ export class Recorder {
       const isReusable = observation !== null && !isControl && !isSpoiltByTls;
       const needsNewProjects = isReusable && (await this.#dependsOnEmptyProject(project, run.results));
       project.isSpoilt = !isReusable || needsNewProjects;
-      return { run, callLog, observation, needsNewProjects, backgroundEffects, isSpoiltByTls };
+      return { run, callLog, observation, needsNewProjects, uncomparedEffects, isSpoiltByTls };
     });
   }
 
   /** Records the handshakes too, and derives the points. */
   async #completeRecording(
     observation: Observation,
-    { needsNewProjects, backgroundEffects }: ObservedRun,
+    { needsNewProjects, uncomparedEffects }: ObservedRun,
     earlierFailures: readonly RunFailure[],
   ): Promise<Recording> {
     const notes = this.#checkWorkloadEffect(observation);
@@ -285,12 +285,7 @@ export class Recorder {
     const benefitsFromSnapshot = observation.profile.benefitsFromSnapshot && !needsNewProjects;
     return {
       points: [...points, ...earlierPoints],
-      omissions: [
-        ...omissions,
-        ...backgroundEffects.map(
-          (name) => `the effects [${name}], which the lab cannot attribute to a request`,
-        ),
-      ],
+      omissions: [...omissions, ...uncomparedEffects],
       profile: { ...observation.profile, copyLimit, needsNewProjects, benefitsFromSnapshot },
       unrecordedServices: [...listApplicationServices(observation.requests, this.#layout)],
       callErrors: listErrorExamples(observation.calls).map((text) => ({ trial: null, text })),

@@ -55,6 +55,16 @@ export const EFFECT_CHECKS: TargetWorkload = {
   open: () => null,
 };
 
+/** Lists what the checks have left out, if the operation records a comparison. */
+export function listUncomparedEffects(op: Op): readonly string[] {
+  if (!EFFECT_EVENTS.comparison.is(op)) return [];
+  const { backgroundEffects, irregularRoutes } = op.value;
+  return [
+    ...backgroundEffects.map((name) => `the effects [${name}], which the lab cannot attribute to a request`),
+    ...irregularRoutes.map((route) => `the effects of [${route}], which vary too much even without a fault`),
+  ];
+}
+
 /** Lists what may be a bug, but fails no check, if the operation records a deviation. */
 export function listEffectWarnings(op: Op): readonly string[] {
   if (EFFECT_EVENTS.comparison.is(op) && op.value.isCut) return [CUT_WARNING];
@@ -68,6 +78,12 @@ export function findUnavoidableRepetition(op: Op): number | null {
   return listDeviations(op.value).some(({ doubt }) => doubt === DOUBTS.unavoidable)
     ? op.value.startedAt
     : null;
+}
+
+/** Returns when a request began whose work has stayed unfinished, even if that is only a warning, or else null. */
+export function findUnfinishedRequest(op: Op): number | null {
+  if (!EFFECT_EVENTS.deviation.is(op)) return null;
+  return listDeviations(op.value).some(({ missing }) => missing.length > 0) ? op.value.startedAt : null;
 }
 
 function createEffectChecker(name: Deviation['claim']): Checker {

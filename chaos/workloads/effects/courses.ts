@@ -70,6 +70,12 @@ export function listCourses(
   ];
 }
 
+/** Returns whether the request's own work has gone on for much longer than it does without a fault. */
+export function isDelayed({ effects, endedAt }: RequestCourse, { settlingMs }: UsualEffects): boolean {
+  const dueAt = (endedAt ?? Infinity) + settlingMs;
+  return effects.some(({ at, link, isEmpty }) => link !== 'shared' && !isEmpty && at > dueAt);
+}
+
 class CourseBuilder {
   readonly #log: TrafficLog;
   readonly #waitedMs: number | null;

@@ -74,11 +74,18 @@ export type RequestCourse = z.infer<typeof RequestCourse>;
 export const EFFECT_EVENTS = {
   /** A request whose effects differ from the usual ones. */
   deviation: defineEvent('proxy', 'deviation', RequestCourse),
-  /** How many requests were compared, whether the run had too many, and which kinds of effect belong to none. */
+  /** When the requests began whose last effect has come much later than usual. */
+  delays: defineEvent('proxy', 'delays', z.array(Timestamp).readonly()),
+  /** How many requests were compared, whether the run had too many, and what could not be compared. */
   comparison: defineEvent(
     'proxy',
     'comparison',
-    z.object({ requestCount: z.int(), isCut: z.boolean(), backgroundEffects: z.array(Name).readonly() }),
+    z.object({
+      requestCount: z.int(),
+      isCut: z.boolean(),
+      backgroundEffects: z.array(Name).readonly(),
+      irregularRoutes: z.array(Name).readonly(),
+    }),
   ),
   /** A fault has held a response back for this long, and the client has kept waiting. */
   outwaited: defineEvent(

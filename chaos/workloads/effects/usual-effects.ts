@@ -61,6 +61,11 @@ export function addSamples(usual: UsualEffects, samples: readonly Trace[]): Usua
   return { ...usual, coursesByRoute };
 }
 
+/** Lists the routes that go in too many ways to be compared. */
+export function listIrregularRoutes({ coursesByRoute }: UsualEffects): readonly string[] {
+  return Array.from(coursesByRoute).flatMap(([route, courses]) => (courses.length === 0 ? route : []));
+}
+
 /** Returns the fields of an effect that may be recorded. */
 export function describeEffect(effect: LoggedEffect): Omit<UsualEffect, 'count' | 'isLater'> {
   const { kind, name, from, to, isDoubtful = false } = effect;
