@@ -236,7 +236,7 @@ export class Sidecar {
   /** Copies the source files of the proxy into the sidecar, and runs them with Node.js. */
   async #startProxy(): Promise<RemoteProxy> {
     // The standard input first carries the archive, and then the commands for the program.
-    const archive = getProxyProgramArchive();
+    const archive = await getProxyProgramArchive();
     const script = `head -c ${archive.length} | tar -xzm --no-same-owner -C /tmp && exec node "$@"`;
     const command = ['bash', '-c', script, 'proxy', ...PROXY_NODE_FLAGS, `/tmp/${PROXY_MAIN_FILE}`];
     const { input, output } = await startSidecarProcess(this.#container, command);

@@ -157,7 +157,7 @@ it.each([
 
 it('packs everything that the proxy program imports', async () => {
   const directory = newDirectory();
-  await extract({ input: getProxyProgramArchive(), cwd: directory });
+  await extract({ input: await getProxyProgramArchive(), cwd: directory });
 
   const output = execFileSync(
     process.execPath,

@@ -2,19 +2,21 @@
  * Packs the proxy program (./proxy-program.ts), together with the npm packages of its parsers, so that it can be
  * unpacked and run in a container that has only Node.js.
  */
+import { execFile } from 'node:child_process';
 import { existsSync, globSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { createTarArchive } from '../tar-archive.ts';
 import type { TarEntry } from '../tar-archive.ts';
 
-export const PROXY_MAIN_FILE = 'proxy-program.ts';
+export const PROXY_MAIN_FILE = 'proxy-program.mjs';
 
 /** The program's own files, relative to this file. The build of the package copies them (see scripts/build-lab.ts). */
 const SOURCE_PATTERNS = [
-  PROXY_MAIN_FILE,
+  'proxy-program.ts',
   'proxy.ts',
   'pipe.ts',
   'message-splitter.ts',
@@ -26,19 +28,39 @@ const SOURCE_PATTERNS = [
 const PARSER_PACKAGES = ['@ioredis/commands', 'bson', 'hpack.js', 'http-parser-js', 'pg-protocol'];
 const UNNEEDED_FILE_PATTERN = /\.(test|d)\.[jt]s$|^(node_modules|test|bin|tools)\//;
 
-let cachedArchive: Buffer | undefined;
+/** Prints the files that its arguments name, without their types. In the lab's process, Node.js would print a warning. */
+const STRIPPING_SCRIPT = `console.log(JSON.stringify(process.argv.slice(1).map(
+  (file) => require('node:module').stripTypeScriptTypes(fs.readFileSync(file, 'utf8')))))`;
+const MAX_SOURCE_BYTES = 16_000_000;
+
+let cachedArchive: Promise<Buffer> | undefined;
 
 /** Returns the program as a tar file that is compressed with gzip. */
-export function getProxyProgramArchive(): Buffer {
-  if (cachedArchive !== undefined) return cachedArchive;
-
-  const directory = fileURLToPath(new URL('.', import.meta.url));
-  const entries = [
-    ...readFiles(directory, SOURCE_PATTERNS, '.'),
-    ...readPackages(PARSER_PACKAGES, directory, '.', []),
-  ];
-  cachedArchive = gzipSync(createTarArchive(entries));
+export function getProxyProgramArchive(): Promise<Buffer> {
+  cachedArchive ??= createArchive();
   return cachedArchive;
+}
+
+async function createArchive(): Promise<Buffer> {
+  const directory = fileURLToPath(new URL('.', import.meta.url));
+  const entries = [...(await readSources(directory)), ...readPackages(PARSER_PACKAGES, directory, '.', [])];
+  return gzipSync(createTarArchive(entries));
+}
+
+/** Converts the program's own files to JavaScript. Each proxy would otherwise spend most of its start on that. */
+async function readSources(directory: string): Promise<readonly TarEntry[]> {
+  const files = listFiles(directory, SOURCE_PATTERNS);
+  const { stdout } = await promisify(execFile)(process.execPath, ['--eval', STRIPPING_SCRIPT, ...files], {
+    cwd: directory,
+    // The user's options may preload modules that print something, or that exist only in the user's directory.
+    env: { ...process.env, NODE_OPTIONS: '' },
+    maxBuffer: MAX_SOURCE_BYTES,
+  });
+  const sources = JSON.parse(stdout) as readonly string[];
+  return files.map((file, index) => [
+    `./${file.replace(/\.ts$/, '.mjs')}`,
+    Buffer.from(sources[index]?.replaceAll(/(?<= from '\.[^']*)\.ts'/g, ".mjs'") ?? ''),
+  ]);
 }
 
 /**
@@ -63,7 +85,9 @@ function readPackages(
     const manifestText = readFileSync(path.join(directory, 'package.json'), 'utf8');
     const { dependencies = {} } = JSON.parse(manifestText) as { readonly dependencies?: object };
     return [
-      ...readFiles(directory, ['**/*.{js,mjs,json}'], packageDestination),
+      ...listFiles(directory, ['**/*.{js,mjs,json}']).map(
+        (file): TarEntry => [`${packageDestination}/${file}`, readFileSync(path.join(directory, file))],
+      ),
       ...readPackages(Object.keys(dependencies), directory, packageDestination, [...ancestors, name]),
     ];
   });
@@ -79,10 +103,8 @@ function findPackageDirectory(name: string, importer: string): string {
   return realpathSync(directory);
 }
 
-function readFiles(directory: string, patterns: readonly string[], destination: string): readonly TarEntry[] {
-  const files = globSync([...patterns], { cwd: directory }).map((file) => file.replaceAll(path.sep, '/'));
-
-  return files
-    .filter((file) => !UNNEEDED_FILE_PATTERN.test(file))
-    .map((file) => [`${destination}/${file}`, readFileSync(path.join(directory, file))]);
+function listFiles(directory: string, patterns: readonly string[]): readonly string[] {
+  return globSync([...patterns], { cwd: directory })
+    .map((file) => file.replaceAll(path.sep, '/'))
+    .filter((file) => !UNNEEDED_FILE_PATTERN.test(file));
 }
