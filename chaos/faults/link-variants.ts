@@ -55,6 +55,15 @@ export const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
     description: 'the connection closes after the response',
     contrast: 'lose-response',
   },
+  redeliver: {
+    rank: 4,
+    point: 'message',
+    needs: 'delivery',
+    // The broker delivers the message again as soon as the connection has closed.
+    fields: { lose: 'connection' },
+    description: 'the message is delivered again while it is being handled',
+    contrast: 'lose',
+  },
   reconnect: {
     rank: 7,
     point: 'message',

@@ -68,7 +68,8 @@ const MESSAGE_EFFECTS = {
     .optional()
     .describe(
       'The request, the response or the second half of the response is lost, and the connection is closed. ' +
-        'With `connection`, the response arrives, and the connection is closed right after it.',
+        'With `connection`, the response arrives, and the connection is closed right after it, or right after a ' +
+        'one-way message that `request` names.',
     ),
   delay: PositiveDuration.optional().describe('The request or its response is delayed by this duration.'),
   hold: PositiveDuration.optional().describe(
@@ -385,7 +386,8 @@ function createRequestDecider(
     }
 
     if (!passesFilters(request) || !canTakeEffect(options, message)) return null;
-    if (request.isOneWay === true && action.at === 'toDialler') return null;
+    const lacksResponse = request.isOneWay === true && action.at === 'toDialler';
+    if (lacksResponse && (action.do !== 'close' || options.request === undefined)) return null;
 
     if (options.retry === true) {
       const fingerprint = hash('sha256', text);
@@ -402,6 +404,7 @@ function createRequestDecider(
     }
 
     remainingHits -= 1;
+    if (lacksResponse) return { at: 'toTarget', do: 'close' };
     if (!sparesRefusal) return action;
 
     selectedRequests.add(`${connection} ${index}`);

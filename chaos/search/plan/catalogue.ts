@@ -56,6 +56,25 @@ export class SweepVariants {
     }));
   }
 
+  /** Returns the trials in which a worker waits for one of its responses, while its message is delivered again. */
+  createOverlapTrials(points: readonly FaultPoint[]): readonly Trial[] {
+    const deliveries = points.filter(({ traits }) => traits.includes('delivery'));
+    return deliveries.flatMap((delivery) =>
+      points
+        .filter(({ aim, victim }) => aim['from'] === delivery.aim['from'] && victim !== delivery.victim)
+        .filter(({ traits }) => traits.includes('may-time-out'))
+        .map((point): Trial => {
+          const heldPoint = { ...point, name: `${point.name} (first delivery)` };
+          return {
+            steps: [
+              { point: delivery, variant: 'redeliver' },
+              { point: heldPoint, variant: 'slow', start: { on: 'request' } },
+            ],
+          };
+        }),
+    );
+  }
+
   /**
    * Returns the trial that has the same point and the most similar variant, or null if no variant is similar. If that
    * trial passes while the given one fails, the difference between the two variants is the cause of the failure.

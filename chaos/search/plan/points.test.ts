@@ -350,6 +350,7 @@ it('makes of each trial a step that a scenario takes', () => {
     { ...createParsedRequest('GET /stock'), text: 'GET /stock HTTP/1.1\r\nAuthorization: Bearer a\r\n' },
     createParsedRequest('UPDATE stock', { kind: 'write', errors: SERVER_ERRORS }),
     createParsedRequest('COMMIT', { kind: 'other', errors: ['serialization-failure'] }),
+    createParsedRequest('basic.deliver'),
   ];
   const recording = { requests, firstCallRequests: requests, fileCalls: parseFileCalls(TRACE) };
   const points = [

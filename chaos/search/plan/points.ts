@@ -60,6 +60,8 @@ type LinkMessageType = MessageType & { readonly isPolling: boolean };
 const MAX_REPLICAS = 3;
 /** The name that SMTP gives to the content of a mail. */
 const MAIL_NAME = 'message';
+/** The name of AMQP's deliveries, which may be followed by that of an exchange. */
+const DELIVERY_NAME = 'basic.deliver';
 /** This many types of call on a link get the trial in which no response comes, which may take a minute. */
 const MAX_MAIN_CALLS = 3;
 
@@ -302,6 +304,7 @@ export function createMessagePoint(link: Link, type: MessageType, layout: Layout
     http: isHttp,
     credentials: isHttp && type.requests.some(({ text }) => /^(authorization|[\w-]*api-?key):/im.test(text)),
     write: type.isWrite,
+    delivery: !isFromWorkload && type.name.startsWith(DELIVERY_NAME),
     outside: !isFromWorkload && !type.isHandshake && (isHttp || isOpaque || isMock(receiver, layout)),
     distinct: !isOpaque && type.requests.length > 1 && countDistinct(type.requests) === type.requests.length,
   });

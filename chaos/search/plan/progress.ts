@@ -85,7 +85,10 @@ export class SweepProgress {
     const recordedPoints = [
       ...new Map(listedPoints.map((point) => [`${point.kind} ${point.name}`, point])).values(),
     ];
-    const followUpTrials = this.#listFollowUpTrials();
+    const followUpTrials = [
+      ...scope.variants.createOverlapTrials(recordedPoints),
+      ...this.#listFollowUpTrials(),
+    ];
     this.points = [...recordedPoints, ...new Set(followUpTrials.map(getPoint))];
     this.allTrials = [...scope.variants.createTrials(recordedPoints), ...followUpTrials];
     this.trials = this.allTrials.filter(scope.isSelected);

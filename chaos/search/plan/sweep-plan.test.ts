@@ -102,3 +102,19 @@ it('takes one snapshot of the volumes, after its first trials have got the runni
 
   expect([events.indexOf('snapshot'), events.lastIndexOf('snapshot')]).toEqual([12, 12]);
 });
+
+it("holds each of a worker's awaited responses while its message is delivered again", async () => {
+  const points = [
+    ...createPoints('worker → queue', 1, ['delivery']),
+    ...['worker → queue', 'worker → db', 'api → db'].flatMap((link) =>
+      createPoints(link, 1, ['may-time-out']),
+    ),
+    ...createPoints('worker → db', 1, ['polling']),
+  ];
+
+  const { executedKeys } = (await sweepModel(SOUND, { state: createSweepState(points) })).projects;
+
+  expect(executedKeys.filter((key) => key.includes(' + '))).toEqual([
+    'redeliver worker → queue: delivery 0 + slow worker → db: may-time-out 0 (first delivery)',
+  ]);
+});

@@ -320,6 +320,8 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'as mensagens posteriores em [{link}], que não teve nenhuma após as primeiras chamadas',
   'the effects [{effect}], which the lab cannot attribute to a request':
     'os efeitos [{effect}], que o laboratório não consegue atribuir a uma requisição',
+  'the effects of [{route}], which vary too much even without a fault':
+    'os efeitos de [{route}], que variam demais mesmo sem falha',
   'the service {name} itself, because it is a mock': 'o próprio serviço {name}, pois é um mock',
   'the system calls of {node}, which could not be traced: {error}':
     'as chamadas de sistema de {node}, que não puderam ser rastreadas: {error}',
@@ -408,6 +410,8 @@ export const SWEEP_TRANSLATIONS: Translations = {
   'the response is 401': 'a resposta é 401',
   'only half of the response arrives': 'só metade da resposta chega',
   'no response comes for {seconds} s': 'nenhuma resposta chega por {seconds} s',
+  'the message is delivered again while it is being handled':
+    'a mensagem é entregue de novo enquanto é tratada',
   'the response stalls': 'a resposta fica retida',
   'the response takes {seconds} s, unless the caller gives up first':
     'a resposta demora {seconds} s, a menos que quem chamou desista antes',

@@ -153,25 +153,29 @@ describe('amqplib', () => {
   });
 
   it.each([
-    ['basic.deliver', 0],
-    ['basic.ack', 1],
-  ])('makes the broker deliver a message again if its %s is lost', async (request, firstCount) => {
-    const link = await openLink(broker.port);
-    const connection = await connectTo(link.port);
-    const channel = await connection.createChannel();
-    let receivedCount = 0;
-    await channel.consume(QUEUE, (message) => {
-      receivedCount += 1;
-      if (message !== null) channel.ack(message);
-    });
-    link.inject({ lose: 'request', request });
+    ['request', 'basic.deliver', 0],
+    ['request', 'basic.ack', 1],
+    ['connection', 'basic.deliver', 1],
+  ] as const)(
+    'makes the broker deliver a message again after losing the %s at %s',
+    async (lose, request, firstCount) => {
+      const link = await openLink(broker.port);
+      const connection = await connectTo(link.port);
+      const channel = await connection.createChannel();
+      let receivedCount = 0;
+      await channel.consume(QUEUE, (message) => {
+        receivedCount += 1;
+        if (message !== null) channel.ack(message);
+      });
+      link.inject({ lose, request });
 
-    direct.sendToQueue(QUEUE, Buffer.from('order-1'));
-    await waitForClose(connection);
+      direct.sendToQueue(QUEUE, Buffer.from('order-1'));
+      await waitForClose(connection);
 
-    expect((await receive(direct)).fields.redelivered).toBe(true);
-    expect([receivedCount, link.hasGap]).toEqual([firstCount, false]);
-  });
+      expect((await receive(direct)).fields.redelivered).toBe(true);
+      expect([receivedCount, link.hasGap]).toEqual([firstCount, false]);
+    },
+  );
 
   it('loses a later response, although the fault has selected a delivery and an ack before', async () => {
     const link = await openLink(broker.port);
