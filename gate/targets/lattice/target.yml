@@ -1,6 +1,6 @@
 # Our own compose file, treated like any other target. The lab's scenarios also check modes, roots and conflicts.
 #
-# This folder holds only this target file. Start at `services`, which describes the nodes.
+# Start at `services`, which describes the nodes. races.yml is a second target, for the races of a sweep.
 name: lattice
 compose: [../../../docker-compose.yml]
 env: { AETHEL_API_TOKEN: '{{secret}}' }

@@ -7,5 +7,5 @@ services:
     hostname: broker
     command: rabbitmq-server
     volumes: ['rabbitmq:/var/lib/rabbitmq']
-    healthcheck: { test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/5672'], interval: 2s, retries: 200 }
+    healthcheck: { test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/5672'], start_period: 400s }
 volumes: { rabbitmq: {} }

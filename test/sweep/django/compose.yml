@@ -34,12 +34,12 @@ services:
     image: django-shop-postgres
     env_file: env.example
     volumes: ['db:/var/lib/postgresql/data']
-    healthcheck: { test: 'pg_isready -h 127.0.0.1 -U shop', interval: 2s, retries: 30 }
+    healthcheck: { test: 'pg_isready -h 127.0.0.1 -U shop', start_period: 60s, start_interval: 1s }
   broker:
     image: django-shop-python
     command: redis-server --appendonly yes --dir /data --protected-mode no
     volumes: ['broker:/data']
-    healthcheck: { test: redis-cli ping, interval: 2s, retries: 60 }
+    healthcheck: { test: redis-cli ping, start_period: 60s, start_interval: 1s }
   mail: # like Mailpit
     image: django-shop-python
     command: python /mocks/mail.py
