@@ -81,7 +81,7 @@ export type PointKind = (typeof POINT_KINDS)[number];
  * - `outside`: The message is a call to another party than a database: HTTP, an encrypted message, or any to a mock.
  * - `polling`: The service keeps sending the same message, whatever the workload does.
  * - `distinct`: No two such messages were equal, so that an equal one is a retry.
- * - `may-not-recur`: The message is known only by a size that was seen once or twice, on a new connection.
+ * - `may-not-recur`: The message was seen only on a new connection, and is not known to be part of a handshake.
  * - `error-path`: The message occurs only during or after another fault.
  * - `internal`: The link's connections come from other services, and not only from the workload.
  * - `failed-in-recording`: The project failed after the lab had closed the link's connections, or had observed the

@@ -336,6 +336,19 @@ it.each([
   expect(step).toEqual({ 'start-up': 'api', to: 'db', ...filters, during: 'first-calls', lose: 'response' });
 });
 
+it('does not count on a request that has only followed the closing of the connections', () => {
+  const requests = [
+    createParsedRequest('BRPOP'),
+    ...[createParsedRequest('AUTH', { kind: 'handshake' }, 0), createParsedRequest('HGET', {}, 1)].map(
+      (request) => ({ ...request, connection: 2, isAfterReconnect: true }),
+    ),
+  ];
+
+  expect(listPointsWith('may-not-recur', listMessagePoints(requests, LAYOUT).points)).toEqual([
+    'api → db: HGET',
+  ]);
+});
+
 it('lets a fault wait for the message of a slow command, but does not prolong it', () => {
   const [trial] = VARIANTS.createTrials(listMessagePoints([createParsedRequest('GET')], LAYOUT).points);
 

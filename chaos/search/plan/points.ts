@@ -225,7 +225,7 @@ function createPointsOfLink(
     const traits = listTraits({
       polling: type.isPolling,
       'main-call': mainCalls.includes(type),
-      'may-not-recur': 'bytes' in type.matcher && type.requests.length < MIN_SIZE_OCCURRENCES,
+      'may-not-recur': mayNotRecur(type),
       'may-time-out': awaitedTypes.includes(type) && (mayBeRepeated || type === mainRead),
     });
     // The option `fresh` makes a fault close the open connections, so that the handshake occurs again.
@@ -247,6 +247,15 @@ function createPointsOfLink(
       ...(formerNames.length > 0 ? { formerNames } : {}),
     };
   });
+}
+
+/** After a reconnection, a client may also repair what it was doing at that moment, such as an unacknowledged job. */
+function mayNotRecur({ matcher, requests }: MessageType): boolean {
+  if ('bytes' in matcher) return requests.length < MIN_SIZE_OCCURRENCES;
+  return requests.every(
+    ({ isAfterReconnect, message }) =>
+      isAfterReconnect && message !== undefined && message.kind !== 'handshake',
+  );
 }
 
 /** Lists the links with traffic that no protocol has parsed, such as `api → db`. */

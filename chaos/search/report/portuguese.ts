@@ -312,8 +312,7 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'mais {count} mensagens e gravações durante a partida de {service}',
   '{count} types of message that are known only by their size, and were rare':
     '{count} tipos de mensagem conhecidos só pelo tamanho, e que foram raros',
-  'no new connection sent a message of this size again':
-    'nenhuma nova conexão voltou a enviar uma mensagem deste tamanho',
+  'no new connection sent this message again': 'nenhuma nova conexão enviou esta mensagem outra vez',
   '{count} kinds of write of {node} to files whose names keep changing':
     '{count} tipos de gravação de {node} em arquivos cujos nomes sempre mudam',
   'the later messages on [{link}], which carried none after the first calls':

@@ -210,7 +210,7 @@ export class TrialExecution {
 /** A point that the recording has only guessed must not keep a sweep from passing. */
 function getOutcomeOfMiss(trial: Trial): BegunTrial['outcome'] {
   return getPoint(trial).traits.includes('may-not-recur')
-    ? { status: 'inapplicable', reason: 'no new connection sent a message of this size again' }
+    ? { status: 'inapplicable', reason: 'no new connection sent this message again' }
     : { status: 'not reached', reason: NOT_REACHED_REASON };
 }
 
