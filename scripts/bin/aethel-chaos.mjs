@@ -1,12 +1,5 @@
 #!/usr/bin/env node
-/**
- * Implements `npx aethel-chaos` (the chaos-testing tool) in a checkout of this repository. launch.mjs checks the
- * version of Node.js, and then runs the real program.
- */
-import { fileURLToPath } from 'node:url';
+/** Implements `npx aethel-chaos` (the chaos-testing tool). Only in a checkout is the lattice its default target. */
+import { startProgram } from './program.mjs';
 
-const program = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
-
-// launch.mjs runs when it is imported, and expects the program as the first command-line argument.
-process.argv.splice(2, 0, program);
-await import('../launch.mjs');
+await startProgram('gate/main.ts', 'built/lab/main.mjs');
