@@ -22,7 +22,10 @@ import {
 /** Glob patterns for the documents that the package includes. */
 const DOCUMENT_PATTERNS = [
   'chaos/README.md',
-  'docs/reference/{targets,scenarios,faults,sweep,effects,protocols,tls,outside-hosts,lab-*}.md',
+  'docs/img/sweep.png',
+  'docs/tutorials/own-system.md',
+  'docs/how-to/ci.md',
+  'docs/reference/{targets,scenarios,faults,sweep,effects,races,protocols,tls,outside-hosts,shared-files,lab-*}.md',
 ];
 /** Maps the name of each file that the lab reads at run time to its source in the repository. */
 const RUNTIME_FILES = {

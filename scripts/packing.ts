@@ -46,13 +46,19 @@ export async function packNpmPackage(job: ReleaseJob, manifest: object): Promise
 }
 
 /**
- * Copies Markdown pages of the repository into one flat directory, and adjusts the links between them. A link to a file
- * that is not copied becomes plain text.
+ * Copies Markdown pages of the repository and their pictures into one flat directory, and adjusts the links between
+ * them. A link to a file that is not copied becomes plain text.
  *
  * @param pages paths relative to the repository's root
  */
 export function copyPages(pages: readonly string[], directory: string): void {
   for (const page of pages) {
+    const copy = path.join(directory, path.basename(page));
+    if (!page.endsWith('.md')) {
+      copyFileSync(path.join(ROOT, page), copy);
+      continue;
+    }
+
     const rewriteLink = (
       matchedText: string,
       title: string,
@@ -63,12 +69,15 @@ export function copyPages(pages: readonly string[], directory: string): void {
       if (target === undefined) return matchedText;
 
       const isTargetCopied = pages.includes(path.join(path.dirname(page), target));
-      return isTargetCopied ? `[${title}](${path.basename(target)}${anchor})` : title;
+      if (!isTargetCopied) return title;
+
+      const imageMark = matchedText.startsWith('!') ? '!' : '';
+      return `${imageMark}[${title}](${path.basename(target)}${anchor})`;
     };
 
     const text = readFileSync(path.join(ROOT, page), 'utf8');
     const rewrittenText = text.replaceAll(CODE_OR_RELATIVE_LINK, rewriteLink);
-    writeFileSync(path.join(directory, path.basename(page)), rewrittenText);
+    writeFileSync(copy, rewrittenText);
   }
 }
 
