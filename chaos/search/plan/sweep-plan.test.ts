@@ -118,3 +118,17 @@ it("holds each of a worker's awaited responses while its message is delivered ag
     'redeliver worker → queue: delivery 0 + slow worker → db: may-time-out 0 (first delivery)',
   ]);
 });
+
+it('examines an assertion that has failed beside a check of effects only after the other trials', async () => {
+  const model = (history: readonly string[]): string => {
+    if (history.at(-1) !== 'lose-response api → bank: outside 0') return 'passed';
+    return failureCount++ === 0 ? 'no-repeated-writes and assertions' : 'no-repeated-writes';
+  };
+  let failureCount = 0;
+
+  const { requests } = (await sweepModel(model, { state })).projects;
+
+  const lastSearchIndex = requests.findLastIndex(({ isConfirmation }) => isConfirmation !== true);
+  const repetitionIndex = requests.findIndex(({ trials }) => trials.length > 5 && new Set(trials).size === 1);
+  expect(repetitionIndex).toBeGreaterThan(lastSearchIndex);
+});

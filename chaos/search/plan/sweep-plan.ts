@@ -4,6 +4,7 @@
  * its failure cannot cost the results of other trials.
  */
 import { MAX_REPORTED_VIOLATIONS } from '../../core/checker.ts';
+import { EFFECT_CLAIMS } from '../../workloads/effects/deviations.ts';
 import type { SearchRules } from '../confirm/examination.ts';
 import type { Finding } from '../confirm/findings.ts';
 import type { PlannedRun, RecordEntry, SearchRecord } from '../record.ts';
@@ -107,12 +108,22 @@ class SweepPlan implements SearchPlan {
     return cause !== null;
   }
 
-  /** Once a symptom has a known cause, its further runs teach less than the trials that have not run. */
-  isDeferred({ evidence }: Finding): boolean {
+  /**
+   * Once a symptom has a known cause, its further runs teach less than the trials that have not run. So do those of an
+   * assertion that has failed beside a check of effects: it has probably seen the same damage, and only by chance.
+   */
+  isDeferred({ evidence, foundAtMs }: Finding): boolean {
     const getSymptom = ({ headline, checker }: Finding['evidence']): string => headline ?? checker;
     const hasKnownCause = (other: Finding): boolean =>
       other.status === 'new' && other.cause !== null && getSymptom(other.evidence) === getSymptom(evidence);
-    return !this.#options.failFast && this.#listFindings().some(hasKnownCause);
+    const mayExplain = (other: Finding): boolean =>
+      evidence.checker === 'assertions' &&
+      other.foundAtMs === foundAtMs &&
+      EFFECT_CLAIMS.some((name) => name === other.evidence.checker);
+    return (
+      !this.#options.failFast &&
+      this.#listFindings().some((other) => hasKnownCause(other) || mayExplain(other))
+    );
   }
 
   needsEmptyProject(trial: Trial): boolean {

@@ -254,10 +254,8 @@ export class SearchLoop {
         ? `${distinctCount} different faults are injected`
         : this.#rules.catalogue.describeTrials(trials);
     if (problem !== null) return `${prefix}nothing could be decided when ${description}: ${problem}`;
-    if (failure !== null)
-      return `${prefix}${listSymptoms(attempt)
-        .map(({ checker }) => checker)
-        .join(' and ')} failed when ${description}`;
+    const checkers = new Set(listSymptoms(attempt).map(({ checker }) => checker));
+    if (failure !== null) return `${prefix}${[...checkers].join(' and ')} failed when ${description}`;
 
     const injectedCount = listInjectedTrials(attempt).length;
     const countText =
