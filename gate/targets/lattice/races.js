@@ -12,7 +12,7 @@ async function write({ url, signal, setup: token }, method, key, headers = {}) {
 }
 
 export async function setup({ node }) {
-  const { output } = await node('node-1').exec(['printenv', 'AETHEL_API_TOKEN']);
+  const { output } = await node('node-1').exec(['cat', '/run/aethel/api.token']);
   return output.trim();
 }
 

@@ -2,7 +2,6 @@
 # `npm run chaos -- sweep --target gate/targets/lattice/races.yml --only race`.
 name: lattice-races
 compose: [../../../docker-compose.yml]
-env: { AETHEL_API_TOKEN: '{{secret}}' }
 services:
   node:
     replicas: 3
