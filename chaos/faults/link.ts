@@ -205,7 +205,7 @@ const LINK_VERB: Verb = {
 export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): FaultKind<LinkSpec> {
   return {
     name: 'link',
-    label: (spec) => `link: ${listChosenEffects(spec).join()}`,
+    label: (spec) => `link: ${findVariantName(spec) ?? listChosenEffects(spec).join()}`,
     fields: LINK_FIELDS,
     needs: 'link',
     verbs: { link: LINK_VERB },
@@ -451,6 +451,17 @@ function listEffectNames(): readonly string[] {
 /** Returns the names of the effects that are set in the options. Valid options have exactly one. */
 function listChosenEffects(options: Readonly<Record<string, unknown>>): readonly string[] {
   return listEffectNames().filter((name) => options[name] !== undefined);
+}
+
+/** Returns the name that a sweep has for this fault. If several variants match, the one with the most fields wins. */
+function findVariantName(spec: Readonly<Record<string, unknown>>): string | undefined {
+  // A variant has its durations as texts, and a spec has them in milliseconds.
+  const hasField = ([name, value]: readonly [string, unknown]): boolean =>
+    spec[name] === value || (typeof spec[name] === 'number' && spec[name] === Duration.safeParse(value).data);
+  const matches = Object.entries(SWEEP_VARIANTS)
+    .map(([name, { fields = {} }]) => ({ name, fields: Object.entries(fields) }))
+    .filter(({ fields }) => fields.every(hasField));
+  return matches.toSorted((first, second) => second.fields.length - first.fields.length)[0]?.name;
 }
 
 /** Describes the fault for reports, for example as `a proxy from api to db: lose "response"`. */

@@ -143,4 +143,104 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   converged: 'convergiu',
   crashed: 'parou por erro',
   'timeout: {what}': 'tempo esgotado: {what}',
+
+  // The sentences on the page of a run.
+  'This run tests the claims under these conditions: {faults}.':
+    'Esta execução testa as afirmações nestas condições: {faults}.',
+  'no fault is injected': 'nenhuma falha é injetada',
+  'the claim "{claim}" was violated: {detail}': 'a afirmação "{claim}" foi violada: {detail}',
+  'the claim "{claim}" could not be checked: {detail}':
+    'não foi possível verificar a afirmação "{claim}": {detail}',
+  '{count} of {all} submitted items {problem}. {advice}':
+    '{count} de {all} itens enviados {problem}. {advice}',
+  'took effect more than once': 'tiveram efeito mais de uma vez',
+  'Look for a retry or a redelivery that is not idempotent':
+    'Procure uma nova tentativa ou uma reentrega que não seja idempotente',
+  'checked all {count} accepted items': 'todos os {count} itens aceitos foram verificados',
+  'checked {count} calls': '{count} chamadas verificadas',
+  '{count} of {all} measured times were within the limit':
+    '{count} de {all} tempos medidos ficaram dentro do limite',
+  '{count} requests were compared with their usual effects':
+    '{count} requisições foram comparadas com seus efeitos habituais',
+  'no service has waited for {seconds} s': 'nenhum serviço esperou por {seconds} s',
+  'the command failed {count} of {all} times': 'o comando falhou {count} de {all} vezes',
+  'requests overlapped in {count} rounds': 'as requisições se sobrepuseram em {count} rodadas',
+  'every step finished in time': 'todas as etapas terminaram a tempo',
+  'no node exited unexpectedly': 'nenhum nó parou inesperadamente',
+  'a sweep injects faults only into traffic that it has recorded':
+    'uma varredura só injeta falhas no tráfego que gravou',
+  'a sweep also kills services that have no replica': 'uma varredura também derruba serviços sem réplica',
+  'this run measures how long the calls take': 'esta execução mede quanto as chamadas demoram',
+  'fault {id}, {kind}: {phase}': 'falha {id}, {kind}: {phase}',
+  'in effect': 'em vigor',
+  gone: 'desfeita',
+  "the fault hit the target's own traffic {count} times":
+    'a falha atingiu o tráfego do próprio alvo {count} vezes',
+  '{node}: the firewall rules are loaded and unchanged':
+    '{node}: as regras de firewall estão carregadas e inalteradas',
+  'the firewall rules have been removed from every node':
+    'as regras de firewall foram removidas de todos os nós',
+  '{node}: its processes are stopped': '{node}: seus processos estão suspensos',
+  '{node}: its processes are gone': '{node}: seus processos terminaram',
+  '{node} is running again': '{node} voltou a executar',
+  '{request} races with copies of itself': '{request} concorre com cópias de si mesma',
+  'no request is copied any more': 'nenhuma requisição é mais copiada',
+
+  // The faults that a sweep tries.
+  'the response is lost': 'a resposta se perde',
+  'the request is sent twice': 'a requisição é enviada duas vezes',
+  'the two requests overlap': 'as duas requisições se sobrepõem',
+  'the request is sent {count} times at once': 'a requisição é enviada {count} vezes ao mesmo tempo',
+  'the request is lost': 'a requisição se perde',
+  'up to three requests in a row get the response 503':
+    'até três requisições seguidas recebem a resposta 503',
+  'the connection closes after the response': 'a conexão se fecha após a resposta',
+  'the request and the first reconnection are lost': 'a requisição e a primeira reconexão se perdem',
+  'the server handles the request, but the response is 500':
+    'o servidor atende a requisição, mas responde 500',
+  'the response is 429': 'a resposta é 429',
+  'the response is 401': 'a resposta é 401',
+  'only half of the response arrives': 'só metade da resposta chega',
+  'no response comes for {seconds} s': 'nenhuma resposta chega por {seconds} s',
+  'the response stalls': 'a resposta fica retida',
+  'the response takes {seconds} s, unless the caller gives up first':
+    'a resposta demora {seconds} s, a menos que quem chamou desista antes',
+  'the server stays read-only on the open connections, while new connections can write':
+    'o servidor fica somente para leitura nas conexões abertas, enquanto as novas podem escrever',
+  'the service starts behind a proxy, is paused briefly, and has its system calls traced':
+    'o serviço parte atrás de um proxy, é pausado brevemente, e tem suas chamadas de sistema rastreadas',
+  'the server cancels the statement': 'o servidor cancela a instrução',
+  'the statement fails with a deadlock': 'a instrução falha com um deadlock',
+  'the commit fails with a serialization failure': 'o commit falha com um erro de serialização',
+  'up to three writes in a row find the server read-only':
+    'até três escritas seguidas encontram o servidor somente para leitura',
+  'up to three requests in a row find the server still loading':
+    'até três requisições seguidas encontram o servidor ainda carregando',
+  'up to three connections in a row are refused as too many':
+    'até três conexões seguidas são recusadas por excesso',
+  'the open connections are closed': 'as conexões abertas são fechadas',
+  'every connection is closed without a response, for {seconds} s':
+    'toda conexão é fechada sem resposta, por {seconds} s',
+  'the open connections go silent for ever, while new connections work':
+    'as conexões abertas emudecem para sempre, enquanto as novas funcionam',
+  'the service is killed during the system call': 'o serviço é derrubado durante a chamada de sistema',
+  'the system call fails with {code}': 'a chamada de sistema falha com {code}',
+  'the service is killed': 'o serviço é derrubado',
+  'the service is stopped gracefully': 'o serviço é parado de forma ordenada',
+  'the service is down for {seconds} s': 'o serviço fica fora do ar por {seconds} s',
+  'the service is frozen for {seconds} s': 'o serviço fica congelado por {seconds} s',
+  'the service restarts at another IP address': 'o serviço reinicia em outro endereço IP',
+  'a dependency is down for the first {seconds} s of the start':
+    'uma dependência fica fora do ar nos primeiros {seconds} s da partida',
+  'a response is lost during the start': 'uma resposta se perde durante a partida',
+  'a request gets the response 503 during the start':
+    'uma requisição recebe a resposta 503 durante a partida',
+  'the service is killed during a system call of its first start':
+    'o serviço é derrubado durante uma chamada de sistema da sua primeira partida',
+
+  // The sentences that contain faults. They match almost any text, so they come after the others.
+  '{faults}, after {count} other faults': '{faults}, após {count} outras falhas',
+  '{fault} [{point}], and then {faults}': '{fault} [{point}], e depois {faults}',
+  '{fault} [{point}], {count} times in a row': '{fault} [{point}], {count} vezes seguidas',
+  '{fault} [{point}]': '{fault} [{point}]',
 };

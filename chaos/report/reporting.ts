@@ -32,6 +32,9 @@ import { writeSharedRun } from './shared/run.ts';
 import { SummaryPageSet } from './summary-pages.ts';
 import { TimelineBuilder } from './timeline.ts';
 
+/** A gate and a sweep keep their runs in a directory whose name ends in an id from `createRunId`. */
+const PARENT_DIRECTORY_PATTERN = /-\d{8}-\d{6}-[\da-f]{4}[/\\]?$/;
+
 /**
  * Executes one run, and writes report.html, junit.xml, the workloads' summary pages and the folder `shared` into the
  * run's directory.
@@ -121,12 +124,14 @@ function addOperationListener(options: RunOptions, listener: { add(op: Op): void
 /** Reads the history of a run, and writes its HTML pages. */
 class RunPages {
   readonly #target: RunOptions['target'];
+  readonly #hasParentReport: boolean;
   readonly #timelineBuilder: TimelineBuilder;
   readonly #overviewBuilder: OverviewBuilder;
   readonly #summaryPageSet: SummaryPageSet;
 
-  constructor({ target, nodes: nodeCount }: RunOptions) {
+  constructor({ target, nodes: nodeCount, resultsDirectory }: RunOptions) {
     this.#target = target;
+    this.#hasParentReport = PARENT_DIRECTORY_PATTERN.test(resultsDirectory);
     this.#timelineBuilder = new TimelineBuilder(target.createLayout(nodeCount).nodes, target.workloads);
     this.#overviewBuilder = new OverviewBuilder(target, nodeCount);
     this.#summaryPageSet = new SummaryPageSet(target);
@@ -153,6 +158,7 @@ class RunPages {
       summaryPages,
       overviews: this.#overviewBuilder.build(results),
       otherScenarios: this.#listOtherScenarios(results),
+      hasParentReport: this.#hasParentReport,
     });
     writeFileSync(path.join(directory, RUN_FILES.report), htmlReport);
   }

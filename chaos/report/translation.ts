@@ -1,7 +1,7 @@
 /**
  * Translates the texts of an HTML report from English to Portuguese. As in gettext, the English text is the key.
- * Claims, scenario descriptions and the summary tables have translations. Diagnostics and counterexamples have none,
- * and stay in English. The page of a sweep has its own translations, in ../search/report/portuguese.ts.
+ * This serves texts that are known only at run time, such as claims and faults. Logs and counterexamples have no
+ * translation. The page of a sweep has its own translations, in ../search/report/portuguese.ts.
  */
 import { PORTUGUESE_TRANSLATIONS } from './portuguese.ts';
 
@@ -11,7 +11,7 @@ import { PORTUGUESE_TRANSLATIONS } from './portuguese.ts';
  */
 export type Translations = Readonly<Record<string, string>>;
 
-/** Longer texts are not matched against placeholders, so that untrusted text cannot make the matching slow. */
+/** Only this much of a text is matched against placeholders, so that untrusted text cannot make the matching slow. */
 const MAX_MATCHED_TEXT_LENGTH = 400;
 
 /**
@@ -23,19 +23,22 @@ export function translateToPortuguese(text: string, targetTranslations: Translat
   for (const translations of [targetTranslations, PORTUGUESE_TRANSLATIONS]) {
     if (Object.hasOwn(translations, text)) return translations[text] ?? text;
   }
-  if (text.length > MAX_MATCHED_TEXT_LENGTH) return text;
 
-  const allTranslations = { ...PORTUGUESE_TRANSLATIONS, ...targetTranslations };
-  for (const [english, portuguese] of Object.entries(allTranslations)) {
-    const hasPlaceholder = english.includes('{');
-    if (!hasPlaceholder) continue;
+  const head = text.slice(0, MAX_MATCHED_TEXT_LENGTH);
+  const tail = text.slice(MAX_MATCHED_TEXT_LENGTH);
+  const entries = [...Object.entries(targetTranslations), ...Object.entries(PORTUGUESE_TRANSLATIONS)];
+  for (const [english, portuguese] of entries) {
+    // A longer text can only match a pattern that ends in a quotation, such as a log line.
+    const canMatch = tail === '' ? english.includes('{') : /: \{\w+\}$/.test(english);
+    if (!canMatch) continue;
 
-    const placeholderValues = toRegExp(english).exec(text)?.groups;
+    const placeholderValues = toRegExp(english).exec(head)?.groups;
     if (placeholderValues === undefined) continue;
 
-    return portuguese.replaceAll(/\{(\w+)\}/g, (_placeholder, name: string) =>
+    const translatedHead = portuguese.replaceAll(/\{(\w+)\}/g, (_placeholder, name: string) =>
       translateToPortuguese(placeholderValues[name] ?? '', targetTranslations),
     );
+    return translatedHead + tail;
   }
   return text;
 }
@@ -44,5 +47,5 @@ export function translateToPortuguese(text: string, targetTranslations: Translat
 function toRegExp(english: string): RegExp {
   const escaped = english.replaceAll(/[$()*+.?[\\\]^|]/g, '\\$&');
   const withNamedGroups = escaped.replaceAll(/\{(\w+)\}/g, '(?<$1>.+?)');
-  return new RegExp(`^${withNamedGroups}$`);
+  return new RegExp(`^${withNamedGroups}$`, 's');
 }

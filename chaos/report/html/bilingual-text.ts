@@ -5,8 +5,15 @@
 import { formatDuration } from '../../core/util/duration.ts';
 import { translateToPortuguese } from '../translation.ts';
 import type { Translations } from '../translation.ts';
+import { shortenLabel } from './chart-layout.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
+
+/**
+ * A text that is known only at run time, such as a claim or a sentence of a summary. A literal is not of this type, so
+ * a page's own text compiles only with its translation, in `renderBilingual`.
+ */
+export type RunTimeText<Text extends string> = string extends Text ? Text : never;
 
 /** Renders the given English and Portuguese versions of a text. */
 export function renderBilingual(english: string | Markup, portuguese: string | Markup): Markup {
@@ -19,7 +26,10 @@ export function renderBilingualSvg(english: string, portuguese: string): Markup 
 }
 
 /** Looks up the translation of an English text and renders both versions, or only the English if there is none. */
-export function renderTranslated(english: string, translations: Translations): Markup {
+export function renderTranslated<Text extends string>(
+  english: RunTimeText<Text>,
+  translations: Translations,
+): Markup {
   const portuguese = translateToPortuguese(english, translations);
   return english === portuguese ? html`${english}` : renderBilingual(english, portuguese);
 }
@@ -27,12 +37,21 @@ export function renderTranslated(english: string, translations: Translations): M
 /**
  * Looks up the translation of an English text, and renders both versions inside an SVG `<text>` element.
  *
- * @param maxLength Each version is truncated to this number of characters.
+ * @param maxLength Each version is shortened to this number of characters.
  */
-export function renderTranslatedSvg(text: string, translations: Translations, maxLength = Infinity): Markup {
-  const english = text.slice(0, maxLength);
-  const portuguese = translateToPortuguese(text, translations).slice(0, maxLength);
+export function renderTranslatedSvg<Text extends string>(
+  text: RunTimeText<Text>,
+  translations: Translations,
+  maxLength = Infinity,
+): Markup {
+  const english = shortenLabel(text, maxLength);
+  const portuguese = shortenLabel(translateToPortuguese(text, translations), maxLength);
   return english === portuguese ? html`${english}` : renderBilingualSvg(english, portuguese);
+}
+
+/** Returns a text together with its translation, for a tooltip, which a style sheet cannot switch. */
+export function formatInBothLanguages(english: string, translations: Translations): string {
+  return [...new Set([english, translateToPortuguese(english, translations)])].join(' / ');
 }
 
 /** The label for each verdict of a run. */

@@ -6,19 +6,23 @@
 import { TEST_PROCESS } from '../../core/link.ts';
 import type { Diagnosis } from '../../core/run/results.ts';
 import { renderBilingual } from './bilingual-text.ts';
-import { CHART_WIDTH } from './timeline-chart.ts';
+import { CHARACTER_WIDTH, renderInBothLayouts, shortenNodeName } from './chart-layout.ts';
+import type { ChartLayout } from './chart-layout.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { formatElapsedTime } from './time-scale.ts';
 
-/** A point in the diagram. All coordinates and sizes in this file are in SVG pixels. */
-interface Point {
+/** The top left corner and the width of a node's box. All coordinates and sizes in this file are in SVG pixels. */
+interface Box {
   readonly x: number;
   readonly y: number;
+  readonly width: number;
 }
 
-/** The size of the box that represents a node. */
-const BOX_SIZE = { width: 130, height: 34 };
+const MAX_BOX_WIDTH = 130;
+const BOX_HEIGHT = 34;
+/** The space between two columns, which the arrows need. */
+const MIN_COLUMN_GAP = 22;
 const ROW_HEIGHT = 56;
 const MAX_COLUMN_WIDTH = 260;
 const LEFT_MARGIN = 1;
@@ -27,8 +31,6 @@ const TOP_MARGIN = 8;
 const LABEL_BASELINE = 21;
 /** The length of the horizontal segment at the end of an arrow. `renderArrow` repeats it as the SVG command `h8`. */
 const ARROW_TIP_LENGTH = 8;
-/** Longer node names are shortened to their last characters. */
-const MAX_NAME_LENGTH = 18;
 /** The maximum number of passes over the connections when nodes are assigned to columns. */
 const MAX_LAYOUT_PASSES = 6;
 
@@ -52,7 +54,7 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
         'Tipos de linha de log novos desde a primeira falha, a partir do primeiro erro. Vermelho indica falha.',
       )}
     </p>
-    ${links.length === 0 ? null : html`<div class="wide">${renderDiagram(diagnosis)}</div>`}
+    ${links.length === 0 ? null : renderInBothLayouts((layout) => renderDiagram(diagnosis, layout))}
     <table>
       ${failedCalls.length === 0 ? null : failedCallsRow}${nodeRows}
     </table>
@@ -98,9 +100,9 @@ function renderMessageList(
  * Renders a box for each node and an arrow for each connection. The CSS class `hit` highlights the boxes and arrows
  * that a fault has affected.
  */
-function renderDiagram(diagnosis: Diagnosis): Markup {
+function renderDiagram(diagnosis: Diagnosis, layout: ChartLayout): Markup {
   const columns = assignColumns(diagnosis);
-  const positions = computeBoxPositions(columns);
+  const positions = computeBoxPositions(columns, layout);
 
   const arrows = diagnosis.links.map((link) => renderArrow(link, positions));
   const boxes = Array.from(positions, ([name, position]) => {
@@ -111,7 +113,7 @@ function renderDiagram(diagnosis: Diagnosis): Markup {
   const rowCount = Math.max(...columns.map((column) => column.length));
   return html`<svg
     class="services"
-    viewBox="0 0 ${CHART_WIDTH} ${ROW_HEIGHT * rowCount}"
+    viewBox="0 0 ${layout.width} ${ROW_HEIGHT * rowCount}"
     role="img"
     aria-labelledby="services-title"
   >
@@ -143,17 +145,23 @@ function assignColumns({ nodes, links }: Diagnosis): readonly (readonly string[]
   return sortedDepths.map((depth) => namesByDepth.get(depth) ?? []);
 }
 
-/** Returns the top left corner of each node's box, by the node's name. */
-function computeBoxPositions(columns: readonly (readonly string[])[]): ReadonlyMap<string, Point> {
+/** Returns each node's box, by the node's name. */
+function computeBoxPositions(
+  columns: readonly (readonly string[])[],
+  layout: ChartLayout,
+): ReadonlyMap<string, Box> {
   const gapCount = Math.max(1, columns.length - 1);
-  const columnWidth = Math.min(MAX_COLUMN_WIDTH, (CHART_WIDTH - BOX_SIZE.width) / gapCount);
+  const freeWidth = layout.width - 2 * LEFT_MARGIN;
+  const width = Math.min(MAX_BOX_WIDTH, Math.floor((freeWidth - gapCount * MIN_COLUMN_GAP) / columns.length));
+  const columnWidth = Math.min(MAX_COLUMN_WIDTH, Math.floor((freeWidth - width) / gapCount));
 
-  const positions = new Map<string, Point>();
+  const positions = new Map<string, Box>();
   for (const [columnIndex, names] of columns.entries()) {
     for (const [rowIndex, name] of names.entries()) {
       positions.set(name, {
         x: LEFT_MARGIN + columnIndex * columnWidth,
         y: TOP_MARGIN + rowIndex * ROW_HEIGHT,
+        width,
       });
     }
   }
@@ -161,11 +169,11 @@ function computeBoxPositions(columns: readonly (readonly string[])[]): ReadonlyM
 }
 
 /** Renders an arrow from the right edge of the source's box to the left edge of the destination's box. */
-function renderArrow(link: Diagnosis['links'][number], positions: ReadonlyMap<string, Point>): Markup {
-  const sourceBox = positions.get(link.from) ?? { x: 0, y: 0 };
+function renderArrow(link: Diagnosis['links'][number], positions: ReadonlyMap<string, Box>): Markup {
+  const sourceBox = positions.get(link.from) ?? { x: 0, y: 0, width: 0 };
   const destinationBox = positions.get(link.to) ?? sourceBox;
-  const start = { x: sourceBox.x + BOX_SIZE.width, y: sourceBox.y + BOX_SIZE.height / 2 };
-  const end = { x: destinationBox.x - ARROW_TIP_LENGTH, y: destinationBox.y + BOX_SIZE.height / 2 };
+  const start = { x: sourceBox.x + sourceBox.width, y: sourceBox.y + BOX_HEIGHT / 2 };
+  const end = { x: destinationBox.x - ARROW_TIP_LENGTH, y: destinationBox.y + BOX_HEIGHT / 2 };
 
   // The relative commands at the end of the path draw the horizontal tip and the arrowhead.
   return html`<path
@@ -175,15 +183,15 @@ function renderArrow(link: Diagnosis['links'][number], positions: ReadonlyMap<st
   >`;
 }
 
-function renderBox(name: string, { x, y }: Point, isAffected: boolean): Markup {
-  const centreX = x + BOX_SIZE.width / 2;
-  const label = name.slice(-MAX_NAME_LENGTH);
+function renderBox(name: string, { x, y, width }: Box, isAffected: boolean): Markup {
+  const centreX = x + width / 2;
+  const label = shortenNodeName(name, Math.max(2, Math.floor(width / CHARACTER_WIDTH) - 2));
   return html`<rect
       class="${isAffected ? 'hit' : ''}"
       x="${x}"
       y="${y}"
-      width="${BOX_SIZE.width}"
-      height="${BOX_SIZE.height}"
+      width="${width}"
+      height="${BOX_HEIGHT}"
       rx="8"
     />
     <text class="node" x="${centreX}" y="${y + LABEL_BASELINE}">${label}</text>`;

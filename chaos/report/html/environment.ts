@@ -28,7 +28,7 @@ export function renderEnvironment({ environment, cleanUp, calls }: RunResults): 
 export function renderEnvironmentFacts(environment: Environment): Markup {
   const { engine, images } = environment;
   const sourceFact = renderFact(renderBilingual('source', 'código-fonte'), renderSourceVersion(environment));
-  const machineFact = renderFact(renderBilingual('machine', 'máquina'), describeMachine(environment));
+  const machineFact = renderFact(renderBilingual('machine', 'máquina'), renderMachine(environment));
   const kernelFact = renderFact(html`kernel`, environment.kernel);
   const nodeJsFact = renderFact(html`Node.js`, environment.node);
   const containerEngineFact = engine === null ? null : renderFact(renderBilingual('engine', 'motor'), engine);
@@ -55,11 +55,12 @@ export function renderSourceVersion({ commit, dirty: isDirty }: Environment): Ma
   return html`<code>${commit}</code> ${remark}`;
 }
 
-export function describeMachine({ cpu, cores, memoryBytes, platform }: Environment): string {
-  return `${cpu}, ${cores} cores, ${(memoryBytes / BYTES_PER_GIB).toFixed(1)} GiB, ${platform}`;
+export function renderMachine({ cpu, cores, memoryBytes, platform }: Environment): Markup {
+  const memoryGib = (memoryBytes / BYTES_PER_GIB).toFixed(1);
+  return html`${cpu}, ${cores} ${renderBilingual('cores', 'núcleos')}, ${memoryGib} GiB, ${platform}`;
 }
 
-function renderFact(term: Markup, value: string | Markup): Markup {
+export function renderFact(term: Markup, value: string | Markup): Markup {
   return html`<dt>${term}</dt>
     <dd>${value}</dd>`;
 }

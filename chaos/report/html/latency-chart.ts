@@ -4,10 +4,17 @@
  * sizes are in SVG pixels.
  */
 import type { FaultBand, Timeline } from '../timeline.ts';
-import { computeBandWidth, CHART_WIDTH, createTimelineScale } from './timeline-chart.ts';
+import type { ChartLayout } from './chart-layout.ts';
+import { computeBandWidth } from './timeline-chart.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { clamp, formatElapsedTime, roundCoordinate, computeTickTimes } from './time-scale.ts';
+import {
+  clamp,
+  formatElapsedTime,
+  roundCoordinate,
+  computeTickTimes,
+  createTimeScale,
+} from './time-scale.ts';
 import type { TimeScale } from './time-scale.ts';
 import { renderBilingualSvg } from './bilingual-text.ts';
 
@@ -45,8 +52,8 @@ interface ChartPoint {
  *
  * @param budgetMs The limit for the 99th percentile of the latencies, which is drawn as a horizontal line.
  */
-export function renderLatencyChart(timeline: Timeline, budgetMs: number): Markup {
-  const scale = createTimelineScale(timeline);
+export function renderLatencyChart(timeline: Timeline, budgetMs: number, layout: ChartLayout): Markup {
+  const scale = createTimeScale(timeline.from, timeline.to, layout.plotLeft, layout.plotRight);
   const timeLabels = computeTickTimes(scale).map(
     (time) => html`<text x="${scale.toX(time)}" y="${TIME_LABEL_Y}">${formatElapsedTime(time)}</text>`,
   );
@@ -57,7 +64,7 @@ export function renderLatencyChart(timeline: Timeline, budgetMs: number): Markup
 
   return html`<svg
     class="latencies"
-    viewBox="0 0 ${CHART_WIDTH} ${PLOT_BOTTOM + TIME_AXIS_HEIGHT}"
+    viewBox="0 0 ${layout.width} ${PLOT_BOTTOM + TIME_AXIS_HEIGHT}"
     role="img"
     aria-labelledby="latencies-title"
   >

@@ -2,7 +2,8 @@
  * The JavaScript that is embedded in every HTML report and runs in the browser. It has three tasks:
  *
  * - It selects the language of the page. The initial language comes from the query parameter `lang` or from the
- *   browser, and each button with the attribute `data-language` switches to the language in that attribute.
+ *   browser, and each button with the attribute `data-language` switches to the language in that attribute. The
+ *   parameter carries the choice through a reload, and through the links to other reports.
  * - It shows a cursor with the time under the pointer in each timeline chart (`svg.lanes`). A chart's data attributes
  *   give its time range in ms (`from`, `to`) and the corresponding x coordinates (`left`, `right`). `showCursor` clamps
  *   a time to that range, and maps it linearly to an x coordinate. The `pointermove` listener does the reverse, after
@@ -21,11 +22,16 @@ const setLanguage = (language) => {
   page.lang = language;
   for (const button of document.querySelectorAll('[data-language]'))
     button.setAttribute('aria-pressed', String(button.dataset.language === language));
+  for (const link of document.querySelectorAll('a[href*=".html"]'))
+    link.setAttribute('href', link.getAttribute('href').replace(/(\\?[^#]*)?(?=#|$)/, '?lang=' + language));
 };
 const preferredLanguage = new URLSearchParams(location.search).get('lang') ?? navigator.language ?? 'en';
 setLanguage(preferredLanguage.toLowerCase().startsWith('pt') ? 'pt-BR' : 'en');
 for (const button of document.querySelectorAll('[data-language]'))
-  button.addEventListener('click', () => setLanguage(button.dataset.language));
+  button.addEventListener('click', () => {
+    setLanguage(button.dataset.language);
+    history.replaceState(null, '', '?lang=' + button.dataset.language + location.hash);
+  });
 
 for (const chart of document.querySelectorAll('svg.lanes')) {
   const cursor = chart.querySelector('.cursor');
@@ -44,7 +50,7 @@ for (const chart of document.querySelectorAll('svg.lanes')) {
   });
   for (const button of document.querySelectorAll('button.jump')) button.addEventListener('click', () => {
     const timeMs = Number(button.dataset.at);
-    if (timeMs < from || timeMs > to) return;
+    if (timeMs < from || timeMs > to || !chart.checkVisibility()) return;
     showCursor(timeMs);
     const prefersReducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches;
     chart.scrollIntoView({ block: 'center', behavior: prefersReducedMotion ? 'auto' : 'smooth' });

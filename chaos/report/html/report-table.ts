@@ -16,7 +16,11 @@ export function renderTableSection(
     renderHeaderCell(cell, columnClasses[column] ?? '', translations),
   );
   const bodyRows = rows.map((row) => {
-    const cells = row.map((cell, column) => renderBodyCell(cell, columnClasses[column] ?? '', translations));
+    const cells = row.map((cell, column) => {
+      const label =
+        column === 0 ? null : renderCellLabel(renderTranslated(header[column]?.text ?? '', translations));
+      return renderBodyCell(cell, label, columnClasses[column] ?? '', translations);
+    });
     return html`<tr>
       ${cells}
     </tr>`;
@@ -26,7 +30,7 @@ export function renderTableSection(
     <h2>${renderTranslated(title, translations)}</h2>
     ${note === undefined ? null : html`<p class="note">${renderTranslated(note, translations)}</p>`}
     <div class="wide">
-      <table>
+      <table class="cards">
         <thead>
           <tr>
             ${headerCells}
@@ -40,6 +44,11 @@ export function renderTableSection(
   </section>`;
 }
 
+/** On a phone, a table of the class `cards` shows each row as a card, in which each cell names its column. */
+export function renderCellLabel(columnName: string | Markup): Markup {
+  return html`<small class="cell-label">${columnName}</small>`;
+}
+
 function renderHeaderCell(cell: TableCell, columnClass: string, translations: Translations): Markup {
   const explanation =
     cell.explanation === undefined
@@ -49,7 +58,12 @@ function renderHeaderCell(cell: TableCell, columnClass: string, translations: Tr
 }
 
 /** Renders a cell of the table's body. A cell that refers to a run links to the report in that run's directory. */
-function renderBodyCell(cell: TableCell, columnClass: string, translations: Translations): Markup {
+function renderBodyCell(
+  cell: TableCell,
+  label: Markup | null,
+  columnClass: string,
+  translations: Translations,
+): Markup {
   const lines = cell.lines?.map((line) => html`<div>${renderTranslated(line, translations)}</div>`);
   let content = lines === undefined ? renderTranslated(cell.text, translations) : html`${lines}`;
   if (cell.run !== undefined) {
@@ -61,5 +75,5 @@ function renderBodyCell(cell: TableCell, columnClass: string, translations: Tran
     content = html`<a href="#${cell.chapter}">${content}</a>`;
   }
   // The tone, such as `unsure`, selects the colour of the text.
-  return html`<td class="${columnClass} t-${cell.tone ?? 'none'}">${content}</td>`;
+  return html`<td class="${columnClass} t-${cell.tone ?? 'none'}">${label}${content}</td>`;
 }

@@ -12,6 +12,8 @@ import { createOverviewRow, createOverviewTable } from '../gate-tables.ts';
 import type { ScenarioOverview } from '../scenario-overview.ts';
 import type { RenderedSummaryPage } from '../summary-pages.ts';
 import type { Timeline } from '../timeline.ts';
+import type { Translations } from '../translation.ts';
+import { renderInBothLayouts } from './chart-layout.ts';
 import { renderDiagnosis } from './diagnosis.ts';
 import { renderEnvironment } from './environment.ts';
 import { renderLatencyChart } from './latency-chart.ts';
@@ -41,6 +43,8 @@ export interface RunReportData {
   readonly overviews?: readonly ScenarioOverview[];
   /** For a run with chapters, the names of the gate's scenarios that are not among them. */
   readonly otherScenarios?: readonly string[];
+  /** Whether the directory above has the report of a gate or a sweep to which the run belongs. */
+  readonly hasParentReport?: boolean;
 }
 
 /** The maximum number of reasons that are listed next to the verdict. */
@@ -51,8 +55,9 @@ export function renderRunReport(report: RunReportData): string {
   const { translations = {} } = target;
   const { diagnosis, chapters = [] } = results;
 
-  const header = renderHeader(results, target);
-  const verdict = renderVerdict(results);
+  const parentLink = report.hasParentReport === true ? renderParentLink() : null;
+  const header = html`${parentLink}${renderHeader(results, target)}`;
+  const verdict = renderVerdict(results, translations);
   const keyFigures = renderKeyFigures(report);
 
   const diagnosisSection = diagnosis === undefined ? null : renderDiagnosis(diagnosis);
@@ -64,7 +69,7 @@ export function renderRunReport(report: RunReportData): string {
     html`${header}${verdict}${summaryPages.map(renderSummaryPageLink)}${renderOtherScenarios(report)}
     ${keyFigures}${renderOverview(report)}${charts}
     ${renderMeasurementsTable(results, target)}${renderClaimsTable(results, timeline, translations)}
-    ${renderEvidenceTable(evidence.proofs)}${renderEnvironment(results)}${renderFooter()}`,
+    ${renderEvidenceTable(evidence.proofs, translations)}${renderEnvironment(results)}${renderFooter()}`,
   );
 }
 
@@ -75,6 +80,12 @@ function addErrorMarks(timeline: Timeline, { diagnosis }: RunResults): Timeline 
     if (firstError !== null) marks.push({ node, at: firstError.at, label: `${node}: ${firstError.text}` });
   }
   return { ...timeline, marks: marks.toSorted((first, second) => first.at - second.at) };
+}
+
+function renderParentLink(): Markup {
+  return html`<nav>
+    <a href="../report.html">← ${renderBilingual('All results', 'Todos os resultados')}</a>
+  </nav>`;
 }
 
 function renderHeader(results: RunResults, target: TargetTexts): Markup {
@@ -101,12 +112,14 @@ function renderHeader(results: RunResults, target: TargetTexts): Markup {
 }
 
 /** Renders the verdict with its reasons. Violations of claims are left out, because the table of claims lists them. */
-function renderVerdict({ verdict, reasons, checks }: RunResults): Markup {
+function renderVerdict({ verdict, reasons, checks }: RunResults, translations: Translations): Markup {
   const violations = checks.flatMap((check) => check.violations);
   const violationTexts = new Set(violations.map(describeViolation));
   const otherReasons = reasons.filter((reason) => !violationTexts.has(reason));
 
-  const reasonItems = otherReasons.slice(0, MAX_SHOWN_REASONS).map((reason) => html`<li>${reason}</li>`);
+  const reasonItems = otherReasons
+    .slice(0, MAX_SHOWN_REASONS)
+    .map((reason) => html`<li>${renderTranslated(reason, translations)}</li>`);
   const reasonList = html`<ul>
     ${reasonItems}
   </ul>`;
@@ -213,7 +226,8 @@ function formatLostWriteCount(check: RunResults['checks'][number]): string {
 
 /** Renders the chart of write latencies with its explanation. Returns null if the run has not measured them. */
 function renderLatencySection(timeline: Timeline): Markup | null {
-  if (timeline.budgetMs === null) return null;
+  const { budgetMs } = timeline;
+  if (budgetMs === null) return null;
 
   const unseenCount = timeline.writes.filter(({ tookMs }) => tookMs === null).length;
   const englishWarning =
@@ -240,7 +254,7 @@ function renderLatencySection(timeline: Timeline): Markup | null {
       )}
     </h2>
     <p class="note">${explanation}</p>
-    <div class="wide">${renderLatencyChart(timeline, timeline.budgetMs)}</div>
+    ${renderInBothLayouts((layout) => renderLatencyChart(timeline, budgetMs, layout))}
   </section>`;
 }
 

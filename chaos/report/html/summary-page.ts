@@ -17,7 +17,7 @@ import {
   renderBilingual,
   renderTranslated,
 } from './bilingual-text.ts';
-import { describeMachine, renderSourceVersion } from './environment.ts';
+import { renderMachine, renderSourceVersion } from './environment.ts';
 import { html, type Markup } from './markup.ts';
 import { formatStartTime, LANGUAGE_SWITCH, renderPage } from './page.ts';
 import { SUMMARY_STYLE_SHEET } from './style.ts';
@@ -68,7 +68,7 @@ function renderRunFacts(results: RunResults, faults: Markup): Markup {
       <dt>${renderBilingual('Run', 'Execução')}</dt>
       <dd>${runId} · ${formatStartTime(startedAt)} UTC · ${renderSourceVersion(environment)}</dd>
       <dt>${renderBilingual('Machine', 'Máquina')}</dt>
-      <dd>${describeMachine(environment)}</dd>
+      <dd>${renderMachine(environment)}</dd>
     </dl>
   </div>`;
 }
@@ -121,7 +121,7 @@ function renderTable({ columns, rows }: SummaryTable): Markup {
     <table>
       <thead>
         <tr>
-          <th></th>
+          <td></td>
           ${columns.map((column) => html`<th class="number">${renderText(column)}</th>`)}
           <th class="definition">${renderBilingual('Definition', 'Definição')}</th>
         </tr>

@@ -50,8 +50,8 @@ export function renderMeasurementsTable(results: RunResults, target: TargetTexts
             <th>${renderBilingual('measured', 'medido')}</th>
             <th class="number">${renderBilingual('took', 'levou')}</th>
             <th class="number">${renderBilingual('budget', 'meta')}</th>
-            <th></th>
-            <th></th>
+            <td class="bar"></td>
+            <td></td>
           </tr>
         </thead>
         <tbody>
@@ -128,10 +128,10 @@ export function renderClaimsTable(
   const checkRows = results.checks.map((check) => renderCheckRow(check, timeline, translations));
   const disabledCheckers = results.exceptions ?? [];
   const disabledCheckerRows = disabledCheckers.map(({ checker, reason }) =>
-    renderDisabledCheckerRow(checker, reason),
+    renderDisabledCheckerRow(checker, renderTranslated(reason, translations)),
   );
 
-  return html`<section class="long">
+  return html`<section class="long claims">
     <h2>${renderBilingual('Claims', 'Afirmações')}</h2>
     <p class="note">
       ${renderBilingual(
@@ -170,13 +170,15 @@ function renderCheckRow(
   return html`<tr>
     <td>${renderTranslated(claim, translations)}</td>
     <td><span class="tag ${CSS_CLASS_BY_VERDICT[verdict]}">${CHECK_RESULT_LABELS[verdict]}</span></td>
-    <td>${detail}${renderStatistics(numbers)}${violations.length === 0 ? null : violationList}</td>
+    <td>
+      ${renderTranslated(detail, translations)}${renderStatistics(numbers)}${violations.length === 0 ? null : violationList}
+    </td>
   </tr>`;
 }
 
-function renderDisabledCheckerRow(checker: string, reason: string): Markup {
+function renderDisabledCheckerRow(checker: string, reason: Markup): Markup {
   return html`<tr>
-    <td>${checker}</td>
+    <td><code>${checker}</code></td>
     <td>
       <span class="tag ${CSS_CLASS_BY_VERDICT.unknown}"
         >${renderBilingual('not checked', 'não verificada')}</span
@@ -212,10 +214,10 @@ function renderViolation(violation: Violation, timeline: Timeline): Markup {
 }
 
 /** Renders the proofs that each fault took effect and was healed. Returns null if the run has no proofs. */
-export function renderEvidenceTable(proofs: readonly Proof[]): Markup | null {
+export function renderEvidenceTable(proofs: readonly Proof[], translations: Translations): Markup | null {
   if (proofs.length === 0) return null;
 
-  const rows = proofs.slice(0, MAX_SHOWN_ENTRIES).flatMap(renderProofRows);
+  const rows = proofs.slice(0, MAX_SHOWN_ENTRIES).flatMap((proof) => renderProofRows(proof, translations));
   return html`<section class="long">
     <h2>${renderBilingual('Evidence of the faults', 'Evidências das falhas')}</h2>
     <p class="note">
@@ -230,7 +232,7 @@ export function renderEvidenceTable(proofs: readonly Proof[]): Markup | null {
           <tr>
             <th>${renderBilingual('fault', 'falha')}</th>
             <th>${renderBilingual('check', 'verificação')}</th>
-            <th></th>
+            <td></td>
           </tr>
         </thead>
         <tbody>
@@ -242,27 +244,37 @@ export function renderEvidenceTable(proofs: readonly Proof[]): Markup | null {
 }
 
 /** Renders a first row that names the fault, followed by one row for each check of the proof. */
-function renderProofRows(proof: Proof): readonly Markup[] {
+function renderProofRows(proof: Proof, translations: Translations): readonly Markup[] {
   const { checks, dropped: droppedCount, droppedBytes } = proof.evidence;
   const droppedText =
-    droppedCount > 0 ? `${droppedCount} packets or chunks dropped (${droppedBytes} bytes)` : null;
+    droppedCount > 0
+      ? renderBilingual(
+          `${droppedCount} packets or chunks dropped (${droppedBytes} bytes)`,
+          `${droppedCount} pacotes ou blocos descartados (${droppedBytes} bytes)`,
+        )
+      : null;
 
   const firstRow = html`<tr>
     <td rowspan="${checks.length + 1}">
-      <button type="button" class="jump plain" data-at="${Math.round(proof.at)}">${proof.what}</button>
+      <button type="button" class="jump plain" data-at="${Math.round(proof.at)}">
+        ${renderTranslated(proof.what, translations)}
+      </button>
     </td>
     <td>${droppedText}</td>
     <td></td>
   </tr>`;
-  return [firstRow, ...checks.map(renderProofCheckRow)];
+  return [firstRow, ...checks.map((check) => renderProofCheckRow(check, translations))];
 }
 
-function renderProofCheckRow({ claim, holds: hasPassed }: Proof['evidence']['checks'][number]): Markup {
+function renderProofCheckRow(
+  { claim, holds: hasPassed }: Proof['evidence']['checks'][number],
+  translations: Translations,
+): Markup {
   // A failed check is shown as unsure, because it makes the run inconclusive rather than failed.
   const cssClass = hasPassed ? 't-good' : 't-unsure';
   const result = hasPassed ? renderBilingual('yes', 'sim') : renderBilingual('no', 'não');
   return html`<tr>
-    <td>${claim}</td>
+    <td>${renderTranslated(claim, translations)}</td>
     <td>
       <span class="tag ${cssClass}">${result}</span>
     </td>

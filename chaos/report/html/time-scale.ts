@@ -51,8 +51,8 @@ export function createTimeScale(
 const TICK_INTERVALS_SECONDS = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600, 7_200];
 const TICK_INTERVALS_MS = TICK_INTERVALS_SECONDS.map((seconds) => seconds * 1_000);
 
-/** The time axis is divided into at most this many intervals, so it has at most 17 ticks. */
-const MAX_INTERVAL_COUNT = 16;
+/** Two ticks of the time axis are at least this far apart, in SVG pixels. */
+const MIN_TICK_DISTANCE = 56;
 
 /** Times of at least this many seconds are shown as minutes and seconds. */
 const MINUTES_THRESHOLD_SECONDS = 120;
@@ -60,10 +60,11 @@ const MINUTES_THRESHOLD_SECONDS = 120;
 /** Returns the times within the scale at which the time axis has a tick. They are multiples of a round interval. */
 export function computeTickTimes(scale: TimeScale): readonly number[] {
   const durationMs = scale.endTime - scale.startTime;
+  const maxIntervalCount = Math.max(1, Math.floor((scale.right - scale.left) / MIN_TICK_DISTANCE));
   const roundIntervalMs = TICK_INTERVALS_MS.find(
-    (candidateMs) => durationMs / candidateMs <= MAX_INTERVAL_COUNT,
+    (candidateMs) => durationMs / candidateMs <= maxIntervalCount,
   );
-  const intervalMs = roundIntervalMs ?? durationMs / MAX_INTERVAL_COUNT;
+  const intervalMs = roundIntervalMs ?? durationMs / maxIntervalCount;
 
   const firstMultiple = Math.ceil(scale.startTime / intervalMs);
   const lastMultiple = Math.floor(scale.endTime / intervalMs);

@@ -10,7 +10,14 @@ import type { FaultBand, TimelineMark, TimelineStrip, Timeline } from '../timeli
 import type { RecordedChapter } from '../../core/run/results.ts';
 import { translateToPortuguese } from '../translation.ts';
 import type { Translations } from '../translation.ts';
-import { renderBilingual, renderTranslated, renderTranslatedSvg } from './bilingual-text.ts';
+import {
+  formatInBothLanguages,
+  renderBilingual,
+  renderTranslated,
+  renderTranslatedSvg,
+} from './bilingual-text.ts';
+import { CHARACTER_WIDTH, renderInBothLayouts, shortenNodeName } from './chart-layout.ts';
+import type { ChartLayout } from './chart-layout.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import {
@@ -22,13 +29,7 @@ import {
 } from './time-scale.ts';
 import type { TimeScale } from './time-scale.ts';
 
-/** The width of all charts in a report. */
-export const CHART_WIDTH = 1_120;
-
-// The plot area leaves room for the names of nodes and lanes on the left, for the labels of marks at the top, and for
-// the labels of the time axis at the bottom.
-const PLOT_LEFT = 180;
-const PLOT_RIGHT = CHART_WIDTH - 14;
+// The plot area leaves room for the labels of marks at the top, and for the labels of the time axis at the bottom.
 const PLOT_TOP = 46;
 const TIME_AXIS_HEIGHT = 26;
 
@@ -68,12 +69,12 @@ const MIN_BAND_WIDTH = 1.5;
 const MIN_LIGHTNESS_PERCENT = 42;
 const LIGHTNESS_RANGE_PERCENT = 26;
 
-/** The average width of a character, which is used to estimate the width of a label. */
-const CHARACTER_WIDTH = 6.2;
-/** Longer labels of marks are truncated. Their tooltips show the whole text. */
+/** Longer labels of marks are shortened. Their tooltips show the whole text. */
 const MAX_MARK_LABEL_LENGTH = 40;
-/** Longer names of nodes and lanes are truncated. */
-const MAX_NAME_LENGTH = 14;
+/** Longer names of lanes are shortened. */
+const MAX_LANE_NAME_LENGTH = 14;
+/** Longer names of nodes are shortened. In the narrow layout, such a name has a line of its own. */
+const MAX_NODE_NAME_LENGTH = { wide: 16, narrow: 48 };
 /** For a larger cluster, the chart shows only the first nodes, and a note states how many are left out. */
 const MAX_SHOWN_NODES = 40;
 
@@ -82,19 +83,16 @@ interface NodeRow {
   readonly node: string;
   readonly strips: readonly TimelineStrip[];
   readonly top: number;
+  /** The y coordinate of the first strip. */
+  readonly stripsTop: number;
   readonly height: number;
 }
 
 /** The data that all charts of one report have in common. */
 interface ChartContext {
   readonly timeline: Timeline;
-  readonly rows: readonly NodeRow[];
+  readonly stripsByNode: ReadonlyMap<string, readonly TimelineStrip[]>;
   readonly translations: Translations;
-}
-
-/** Creates the scale that maps the whole duration of a run to the plot area. */
-export function createTimelineScale(timeline: Timeline): TimeScale {
-  return createTimeScale(timeline.from, timeline.to, PLOT_LEFT, PLOT_RIGHT);
 }
 
 /**
@@ -107,15 +105,14 @@ export function renderTimelineSection(
   translations: Translations,
 ): Markup {
   const stripsByNode = groupStripsByNode(timeline);
-  const rows = layOutRows(stripsByNode);
-  const context: ChartContext = { timeline, rows, translations };
+  const context: ChartContext = { timeline, stripsByNode, translations };
 
   const lanes = [...new Set(timeline.strips.map((strip) => strip.lane))];
   const laneDescriptions = lanes.map((lane) =>
     lane.description === undefined ? null : html`${renderTranslated(lane.description, translations)} `,
   );
 
-  const hiddenNodeCount = stripsByNode.size - rows.length;
+  const hiddenNodeCount = stripsByNode.size - MAX_SHOWN_NODES;
   const hiddenNodesNote = renderBilingual(
     `${hiddenNodeCount} more nodes are in history.jsonl.`,
     `Mais ${hiddenNodeCount} nós estão em history.jsonl.`,
@@ -148,13 +145,17 @@ function groupStripsByNode(timeline: Timeline): ReadonlyMap<string, readonly Tim
 }
 
 /** Stacks the rows of the nodes from top to bottom. */
-function layOutRows(stripsByNode: ReadonlyMap<string, readonly TimelineStrip[]>): readonly NodeRow[] {
+function layOutRows(
+  stripsByNode: ReadonlyMap<string, readonly TimelineStrip[]>,
+  { isNarrow }: ChartLayout,
+): readonly NodeRow[] {
   const shownEntries = [...stripsByNode].slice(0, MAX_SHOWN_NODES);
   const rows: NodeRow[] = [];
+  const nameHeight = isNarrow ? STRIP_HEIGHT : 0;
   let top = PLOT_TOP;
   for (const [node, strips] of shownEntries) {
-    const height = Math.max(1, strips.length) * STRIP_HEIGHT + FAULT_LABEL_HEIGHT;
-    rows.push({ node, strips, top, height });
+    const height = nameHeight + Math.max(1, strips.length) * STRIP_HEIGHT + FAULT_LABEL_HEIGHT;
+    rows.push({ node, strips, top, stripsTop: top + nameHeight + ROW_TOP_PADDING, height });
     top += height;
   }
   return rows;
@@ -180,7 +181,9 @@ function renderChapter(context: ChartContext, chapter: RecordedChapter): Markup 
   const content =
     skipReason === undefined
       ? renderChart(context, chapter.from, chapter.to)
-      : html`<p class="t-unsure">${renderTranslated('skipped', {})}: ${skipReason}</p>`;
+      : html`<p class="t-unsure">
+          ${renderBilingual('skipped', 'pulado')}: ${renderTranslated(skipReason, context.translations)}
+        </p>`;
 
   return html`<h3 id="${name}">${name}</h3>
     <p class="note">${renderTranslated(description, context.translations)}</p>
@@ -201,12 +204,19 @@ function renderFinalReads(context: ChartContext, chapters: readonly RecordedChap
 }
 
 /** Renders the chart for one period of the run. */
-function renderChart(
-  { timeline, rows, translations }: ChartContext,
-  startTime: number,
-  endTime: number,
+function renderChart(context: ChartContext, startTime: number, endTime: number): Markup {
+  return renderInBothLayouts((layout) =>
+    renderDrawing(context, layout, createTimeScale(startTime, endTime, layout.plotLeft, layout.plotRight)),
+  );
+}
+
+function renderDrawing(
+  { timeline, stripsByNode, translations }: ChartContext,
+  layout: ChartLayout,
+  scale: TimeScale,
 ): Markup {
-  const scale = createTimeScale(startTime, endTime, PLOT_LEFT, PLOT_RIGHT);
+  const { startTime, endTime } = scale;
+  const rows = layOutRows(stripsByNode, layout);
   const lastRow = rows.at(-1);
   const plotBottom = lastRow === undefined ? PLOT_TOP : lastRow.top + lastRow.height;
 
@@ -217,22 +227,27 @@ function renderChart(
   const visibleMarks = timeline.marks.filter((mark) => startTime <= mark.at && mark.at <= endTime);
 
   const content = html`${renderBands(visibleBands, rows, scale, translations)}
-  ${rows.map((row) => renderRow(row, scale, translations))}
+  ${rows.map((row) => renderRow(row, layout, scale, translations))}
   ${renderMarks(visibleMarks, scale, plotBottom, translations)}`;
-  return html`<div class="wide">${renderChartFrame(scale, plotBottom, content)}</div>`;
+  return renderChartFrame(layout, scale, plotBottom, content);
 }
 
 /** Renders the SVG element around a chart's content, with the time axis and a cursor that the page's script moves. */
-function renderChartFrame(scale: TimeScale, plotBottom: number, content: Markup): Markup {
+function renderChartFrame(
+  layout: ChartLayout,
+  scale: TimeScale,
+  plotBottom: number,
+  content: Markup,
+): Markup {
   return html`<svg
     class="lanes"
-    viewBox="0 0 ${CHART_WIDTH} ${plotBottom + TIME_AXIS_HEIGHT}"
+    viewBox="0 0 ${layout.width} ${plotBottom + TIME_AXIS_HEIGHT}"
     role="img"
     aria-labelledby="lanes-title"
     data-from="${scale.startTime}"
     data-to="${scale.endTime}"
-    data-left="${PLOT_LEFT}"
-    data-right="${PLOT_RIGHT}"
+    data-left="${scale.left}"
+    data-right="${scale.right}"
   >
     ${renderTimeAxis(scale, plotBottom)} ${content}
     <g class="cursor" visibility="hidden">
@@ -255,15 +270,21 @@ function renderTimeAxis(scale: TimeScale, plotBottom: number): Markup {
   return html`<g class="axis">${ticks}</g>`;
 }
 
-function renderRow({ node, strips, top }: NodeRow, scale: TimeScale, translations: Translations): Markup {
+function renderRow(
+  { node, strips, top, stripsTop }: NodeRow,
+  layout: ChartLayout,
+  scale: TimeScale,
+  translations: Translations,
+): Markup {
+  const name = shortenNodeName(node, MAX_NODE_NAME_LENGTH[layout.isNarrow ? 'narrow' : 'wide']);
   const nameY = top + LABEL_OFFSETS.nodeName.belowRowTop;
   const renderedStrips = strips.map((strip, index) => {
-    const stripTop = top + ROW_TOP_PADDING + index * STRIP_HEIGHT;
+    const stripTop = stripsTop + index * STRIP_HEIGHT;
     return renderStrip(strip, scale, stripTop, translations);
   });
 
   return html`<g class="lane">
-    <text class="node" x="0" y="${nameY}">${node.slice(-MAX_NAME_LENGTH)}</text>
+    <text class="node" x="0" y="${nameY}">${name}</text>
     ${renderedStrips}
   </g>`;
 }
@@ -286,8 +307,8 @@ function renderStrip(
     return renderState(change.state, strip.lane, { left, top, width }, translations);
   });
 
-  const name = renderTranslatedSvg(strip.lane.name, translations, MAX_NAME_LENGTH);
-  const nameX = PLOT_LEFT - LABEL_OFFSETS.laneName.leftOfPlot;
+  const name = renderTranslatedSvg(strip.lane.name, translations, MAX_LANE_NAME_LENGTH);
+  const nameX = scale.left - LABEL_OFFSETS.laneName.leftOfPlot;
   const nameY = top + LABEL_OFFSETS.laneName.belowStripTop;
   return html`<text class="name" x="${nameX}" y="${nameY}">${name}</text>${rectangles}`;
 }
@@ -330,7 +351,12 @@ function renderState(
     const requiredWidth = 2 * padding + CHARACTER_WIDTH * getLabelLength(legendEntry.meaning, translations);
     if (width > requiredWidth) {
       const text = renderTranslatedSvg(legendEntry.meaning, translations);
-      label = html`<text class="state" x="${left + padding}" y="${top + belowStripTop}">${text}</text>`;
+      label = html`<text
+        class="state c-${legendEntry.colour}"
+        x="${left + padding}"
+        y="${top + belowStripTop}"
+        >${text}</text
+      >`;
     }
   }
 
@@ -370,7 +396,7 @@ function renderBands(
     );
 
     const labelWidth = CHARACTER_WIDTH * getLabelLength(band.label, translations);
-    const labelLeft = roundCoordinate(Math.min(left + LABEL_OFFSETS.fault.padding, PLOT_RIGHT - labelWidth));
+    const labelLeft = roundCoordinate(Math.min(left + LABEL_OFFSETS.fault.padding, scale.right - labelWidth));
     // A row without a label so far is free from its start, which -Infinity stands for.
     const labelRow = affectedRows.find((row) => (labelEndsByRow.get(row) ?? -Infinity) < labelLeft);
 
@@ -384,7 +410,7 @@ function renderBands(
     }
 
     return html`<g class="band">
-      <title>${formatBandTooltip(band)}</title>
+      <title>${formatBandTooltip(band, translations)}</title>
       ${rectangles} ${label}
     </g>`;
   });
@@ -396,10 +422,10 @@ export function computeBandWidth(band: FaultBand, scale: TimeScale): number {
   return roundCoordinate(Math.max(MIN_BAND_WIDTH, scale.toX(endTime) - scale.toX(band.from)));
 }
 
-function formatBandTooltip({ label, from, to, nodes }: FaultBand): string {
+function formatBandTooltip({ label, from, to, nodes }: FaultBand, translations: Translations): string {
   const nodeList = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`;
   const endText = to === null ? '…' : formatElapsedTime(to);
-  return `${label}${nodeList} (${formatElapsedTime(from)} – ${endText})`;
+  return `${formatInBothLanguages(label, translations)}${nodeList} (${formatElapsedTime(from)} – ${endText})`;
 }
 
 /** Returns the number of characters of a label in English or in Portuguese, whichever is longer. */
@@ -425,7 +451,7 @@ function renderMarks(
     const labelLength = Math.min(getLabelLength(mark.label, translations), MAX_MARK_LABEL_LENGTH);
     const halfLabelWidth = (labelLength * CHARACTER_WIDTH) / 2;
     // The label is centred on the mark, unless it would then extend beyond the plot area.
-    const labelCentre = roundCoordinate(clamp(x, PLOT_LEFT + halfLabelWidth, PLOT_RIGHT - halfLabelWidth));
+    const labelCentre = roundCoordinate(clamp(x, scale.left + halfLabelWidth, scale.right - halfLabelWidth));
     const freeLineIndex = labelEndsByLine.findIndex((labelEnd) => labelEnd < labelCentre - halfLabelWidth);
 
     let label: Markup | null = null;
@@ -436,15 +462,16 @@ function renderMarks(
     }
 
     return html`<g class="mark"
-      ><title>${formatMarkTooltip(mark)}</title
+      ><title>${formatMarkTooltip(mark, translations)}</title
       ><line x1="${x}" x2="${x}" y1="${MARK_LINE_TOP}" y2="${plotBottom}" />${label}</g
     >`;
   });
 }
 
 /** Returns a mark's label, prefixed with the name of its node unless the label already begins with that name. */
-function formatMarkTooltip({ node, label }: TimelineMark): string {
+function formatMarkTooltip({ node, label }: TimelineMark, translations: Translations): string {
   // An empty name means that the mark belongs to no node.
   const needsNodePrefix = node !== '' && !label.startsWith(`${node}: `);
-  return needsNodePrefix ? `${node}: ${label}` : label;
+  const text = formatInBothLanguages(label, translations);
+  return needsNodePrefix ? `${node}: ${text}` : text;
 }

@@ -1,6 +1,6 @@
 /**
  * The Portuguese texts of a sweep's HTML report (see ./sweep-report.ts). Only quoted texts, such as logs and errors,
- * stay in English.
+ * stay in English. The claims and the faults are in ../../report/portuguese.ts, because the page of a run has them too.
  * ../../report/translation.ts explains the placeholders. The first pattern that matches a text is used.
  */
 import type { Translations } from '../../report/translation.ts';
@@ -26,20 +26,32 @@ export const PORTUGUESE_FINDING_LABELS = {
   suspicion: ['não confirmado', 'não confirmados'],
 } as const;
 
+/** The labels after whose colon a line has something to copy, such as a command. */
+export const PORTUGUESE_CODE_LABELS = {
+  repeat: 'para repetir',
+  test: 'teste',
+  steps: 'passos',
+  'try the first suspect': 'para testar o primeiro suspeito',
+  'To continue, run': 'Para continuar, execute',
+  'to accept it, add this to the findings of your --baseline':
+    'para aceitá-lo, acrescente isto aos achados do seu --baseline',
+} as const;
+
 export const SWEEP_TRANSLATIONS: Translations = {
+  ...Object.fromEntries(
+    Object.entries(PORTUGUESE_CODE_LABELS).map(([english, portuguese]) => [
+      `${english}: {code}`,
+      `${portuguese}: {code}`,
+    ]),
+  ),
+
   // The headings and remarks of the page.
-  sweep: 'varredura',
-  seed: 'semente',
   message: 'mensagem',
   syscall: 'gravação em arquivo',
   service: 'serviço',
   link: 'conexão',
   'start-up': 'partida',
   race: 'corrida',
-  'Not checked:': 'Não verificado:',
-  'The timeline and the logs of a failed run': 'A linha do tempo e os registros de uma execução reprovada',
-  'Calls may fail during a fault. Each kind of error first occurred in this trial:':
-    'Chamadas podem falhar durante uma falha. Cada tipo de erro ocorreu primeiro neste ensaio:',
   'when {fault} [{point}]: {call}: {error}': 'quando {fault} [{point}]: {call}: {error}',
   '[private text]': '[texto privado]',
   '[private text: {kinds}]': '[texto privado: {kinds}]',
@@ -55,7 +67,6 @@ export const SWEEP_TRANSLATIONS: Translations = {
   'the sweep was interrupted': 'a varredura foi interrompida',
   'they did not fit into the time limit': 'não couberam no limite de tempo',
   'the problems above have stopped them': 'os problemas acima os impediram',
-  'To continue, run: {command}': 'Para continuar, execute: {command}',
   'To continue, pass the option {option}': 'Para continuar, passe a opção {option}',
   'Some results are from before --resume. If the project has changed, start a new sweep.':
     'Alguns resultados são anteriores ao --resume. Se o projeto mudou, comece uma nova varredura.',
@@ -207,8 +218,6 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'Nenhum teste foi escrito, pois não se conhecem passos que causem isto de modo confiável com volumes vazios.',
   'the test for this finding could not be written: {error}':
     'não foi possível escrever o teste deste achado: {error}',
-  'try the first suspect: {command}': 'para testar o primeiro suspeito: {command}',
-  'steps: {steps}': 'passos: {steps}',
   'item {id}, submitted {seconds} s into the run, {problem}: {evidence}':
     'o item {id}, enviado aos {seconds} s da execução, {problem}: {evidence}',
   'item {id}, submitted {seconds} s into the run, {problem}':
@@ -259,10 +268,6 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'fim da falha {id} → todos os nós prontos e atendendo como antes',
   'After the fault, {node} logged: {line}': 'Após a falha, {node} registrou: {line}',
   'The request was like this: {request}': 'A requisição era assim: {request}',
-  'repeat: {command}': 'para repetir: {command}',
-  'test: {file}': 'teste: {file}',
-  'to accept it, add this to the findings of your --baseline: {entry}':
-    'para aceitá-lo, acrescente isto aos achados do seu --baseline: {entry}',
 
   // What a sweep has not checked.
   '{faults}, which --only leaves out': '{faults}, que a opção --only exclui',
@@ -387,60 +392,4 @@ export const SWEEP_TRANSLATIONS: Translations = {
   '{request} commits, but its further effects never follow':
     '{request} grava, mas seus demais efeitos nunca ocorrem',
   '{first} beside {second}': '{first} junto com {second}',
-  '{faults}, after {count} other faults': '{faults}, após {count} outras falhas',
-  '{fault} [{point}], and then {faults}': '{fault} [{point}], e depois {faults}',
-  '{fault} [{point}], {count} times in a row': '{fault} [{point}], {count} vezes seguidas',
-  '{fault} [{point}]': '{fault} [{point}]',
-
-  // The faults of the trials.
-  'the response is lost': 'a resposta se perde',
-  'the request is sent twice': 'a requisição é enviada duas vezes',
-  'the two requests overlap': 'as duas requisições se sobrepõem',
-  'the request is sent {count} times at once': 'a requisição é enviada {count} vezes ao mesmo tempo',
-  'the request is lost': 'a requisição se perde',
-  'up to three requests in a row get the response 503':
-    'até três requisições seguidas recebem a resposta 503',
-  'the connection closes after the response': 'a conexão se fecha após a resposta',
-  'the request and the first reconnection are lost': 'a requisição e a primeira reconexão se perdem',
-  'the server handles the request, but the response is 500':
-    'o servidor atende a requisição, mas responde 500',
-  'the response is 429': 'a resposta é 429',
-  'the response is 401': 'a resposta é 401',
-  'only half of the response arrives': 'só metade da resposta chega',
-  'no response comes for {seconds} s': 'nenhuma resposta chega por {seconds} s',
-  'the response stalls': 'a resposta fica retida',
-  'the response takes {seconds} s, unless the caller gives up first':
-    'a resposta demora {seconds} s, a menos que quem chamou desista antes',
-  'the server stays read-only on the open connections, while new connections can write':
-    'o servidor fica somente para leitura nas conexões abertas, enquanto as novas podem escrever',
-  'the service starts behind a proxy, is paused briefly, and has its system calls traced':
-    'o serviço parte atrás de um proxy, é pausado brevemente, e tem suas chamadas de sistema rastreadas',
-  'the server cancels the statement': 'o servidor cancela a instrução',
-  'the statement fails with a deadlock': 'a instrução falha com um deadlock',
-  'the commit fails with a serialization failure': 'o commit falha com um erro de serialização',
-  'up to three writes in a row find the server read-only':
-    'até três escritas seguidas encontram o servidor somente para leitura',
-  'up to three requests in a row find the server still loading':
-    'até três requisições seguidas encontram o servidor ainda carregando',
-  'up to three connections in a row are refused as too many':
-    'até três conexões seguidas são recusadas por excesso',
-  'the open connections are closed': 'as conexões abertas são fechadas',
-  'every connection is closed without a response, for {seconds} s':
-    'toda conexão é fechada sem resposta, por {seconds} s',
-  'the open connections go silent for ever, while new connections work':
-    'as conexões abertas emudecem para sempre, enquanto as novas funcionam',
-  'the service is killed during the system call': 'o serviço é derrubado durante a chamada de sistema',
-  'the system call fails with {code}': 'a chamada de sistema falha com {code}',
-  'the service is killed': 'o serviço é derrubado',
-  'the service is stopped gracefully': 'o serviço é parado de forma ordenada',
-  'the service is down for {seconds} s': 'o serviço fica fora do ar por {seconds} s',
-  'the service is frozen for {seconds} s': 'o serviço fica congelado por {seconds} s',
-  'the service restarts at another IP address': 'o serviço reinicia em outro endereço IP',
-  'a dependency is down for the first {seconds} s of the start':
-    'uma dependência fica fora do ar nos primeiros {seconds} s da partida',
-  'a response is lost during the start': 'uma resposta se perde durante a partida',
-  'a request gets the response 503 during the start':
-    'uma requisição recebe a resposta 503 durante a partida',
-  'the service is killed during a system call of its first start':
-    'o serviço é derrubado durante uma chamada de sistema da sua primeira partida',
 };

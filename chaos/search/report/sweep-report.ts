@@ -6,21 +6,39 @@
  * fault point, and a column for each variant. The page is in English and Portuguese (./portuguese.ts).
  * ./ci-reports.ts has the formats for CI systems.
  */
-import path from 'node:path';
+import { formatDuration } from '../../core/util/duration.ts';
+import { toPortablePath } from '../../core/util/files.ts';
 import {
   BILINGUAL_VERDICT_LABELS,
   renderBilingual,
   renderTranslated,
 } from '../../report/html/bilingual-text.ts';
+import type { RunTimeText } from '../../report/html/bilingual-text.ts';
+import { renderFact, renderSourceVersion } from '../../report/html/environment.ts';
 import { html } from '../../report/html/markup.ts';
-import { LANGUAGE_SWITCH, renderPage } from '../../report/html/page.ts';
+import type { Markup } from '../../report/html/markup.ts';
+import { formatStartTime, LANGUAGE_SWITCH, renderPage } from '../../report/html/page.ts';
+import { renderCellLabel } from '../../report/html/report-table.ts';
 import { formatSequence, renderSequence } from '../../report/sequence-diagram.ts';
 import { toSafeLine, renderTextTable } from '../../report/text.ts';
 import type { TrialStatus } from '../plan/progress.ts';
 import { formatFindingHeading } from './finding-text.ts';
 import { shorten } from '../run/call-log.ts';
-import { PORTUGUESE_FINDING_LABELS, PORTUGUESE_STATUS_LABELS, SWEEP_TRANSLATIONS } from './portuguese.ts';
-import type { BaselineEntrySummary, SweepSummary, TrialSummary } from './summary.ts';
+import {
+  PORTUGUESE_CODE_LABELS,
+  PORTUGUESE_FINDING_LABELS,
+  PORTUGUESE_STATUS_LABELS,
+  SWEEP_TRANSLATIONS,
+} from './portuguese.ts';
+import type { BaselineEntrySummary, FindingSummary, SweepSummary, TrialSummary } from './summary.ts';
+import type { SweepOrigin } from './sweep-origin.ts';
+
+/** What the page says about a sweep in addition to its summary. */
+export interface SweepContext {
+  readonly origin?: SweepOrigin | null;
+  /** The command that runs the same sweep again. */
+  readonly command?: string | undefined;
+}
 
 /** The statuses of the trials at all fault points of one kind. */
 interface StatusTable {
@@ -50,7 +68,6 @@ const STATUS_STYLES: Readonly<Record<TrialStatus, { readonly symbol: string; rea
 const FINDING_LABELS = { new: 'new', suspicion: 'not confirmed' };
 const STATUSES = Object.keys(STATUS_STYLES) as readonly TrialStatus[];
 const LEGEND = formatLegend((status) => status);
-const PORTUGUESE_LEGEND = formatLegend((status) => PORTUGUESE_STATUS_LABELS[status][0]);
 /** The text format shortens longer names of fault points. */
 const MAX_POINT_NAME_LENGTH = 70;
 
@@ -64,6 +81,24 @@ const ABSENT_ENTRY_TEXTS: Readonly<Partial<Record<BaselineEntrySummary['status']
 
 const CALL_ERRORS_HEADING = 'Calls may fail during a fault. Each kind of error first occurred in this trial:';
 export const UNCHECKED_HEADING = 'Not checked:';
+
+const HEADINGS = {
+  claims: renderBilingual('What was checked', 'O que foi verificado'),
+  warnings: renderBilingual('Warnings, which fail no check', 'Avisos, que não reprovam nenhuma verificação'),
+  unchecked: renderBilingual(UNCHECKED_HEADING, 'Não verificado:'),
+  callErrors: renderBilingual(
+    CALL_ERRORS_HEADING,
+    'Chamadas podem falhar durante uma falha. Cada tipo de erro ocorreu primeiro neste ensaio:',
+  ),
+};
+const PAGE_LEGEND = renderBilingual(
+  `${formatLegend((status) => status)}. ` +
+    'A blank cell means that this sweep has no such trial, usually because the fault does not apply there.',
+  `${formatLegend((status) => PORTUGUESE_STATUS_LABELS[status][0])}. ` +
+    'Uma célula vazia indica que esta varredura não tem esse ensaio, em geral porque a falha não se aplica ali.',
+);
+/** Matches a warning of the sweep, or of one of its shards. */
+const WARNING_PATTERN = /^(?:Shard \S+: )?Warning: /;
 
 /** Formats the report as lines for a terminal. The most important parts come last, where they stay visible. */
 export function formatSweepReport(summary: SweepSummary): readonly string[] {
@@ -93,34 +128,32 @@ export function formatSweepReport(summary: SweepSummary): readonly string[] {
  *
  * @param directory The directory in which the page will be saved. The page's links are relative to it.
  */
-export function renderSweepReport(summary: SweepSummary, directory: string): string {
-  const { target, seed, findings, verdict } = summary;
+export function renderSweepReport(
+  summary: SweepSummary,
+  directory: string,
+  context: SweepContext = {},
+): string {
+  const { target, findings, verdict } = summary;
   const result = renderBilingual(formatResult(summary), formatResultInPortuguese(summary));
-  const runLinkText = translate('The timeline and the logs of a failed run');
-  const renderRunLink = (report: string | undefined) =>
-    report === undefined ? '' : html`<a href="${path.relative(directory, report)}">${runLinkText}</a>`;
-  const findingSections = findings.map(
-    (finding) =>
-      html`<section>
-        <h2>${translate(formatFindingHeading(finding))}</h2>
-        ${finding.sequence === undefined ? '' : renderSequence(finding.sequence)}
-        ${renderList(finding.details)} ${renderRunLink(finding.report)}
-      </section>`,
+  const { warnings = [], others = [] } = Object.groupBy(listRemarks(summary), (remark) =>
+    WARNING_PATTERN.test(remark) ? 'warnings' : 'others',
   );
-  const tableSections = createStatusTables(summary.trials).map(renderTable);
 
   return renderPage(
     `${target}: sweep`,
     html`<header class="top">
-        <div class="brand">${target} · ${translate('sweep')} · ${translate('seed')} ${seed}</div>
+        <h1>${target} · ${renderBilingual('sweep', 'varredura')}</h1>
         ${LANGUAGE_SWITCH}
       </header>
       <div class="verdict v-${verdict}">
         <strong>${BILINGUAL_VERDICT_LABELS[verdict]}</strong>
-        <div>${result} ${renderList(listRemarks(summary))}</div>
+        <div>${result} ${renderList(others)}</div>
       </div>
-      ${findingSections}${renderSection(UNCHECKED_HEADING, summary.uncheckedItems)}${tableSections}
-      ${renderSection(CALL_ERRORS_HEADING, summary.callErrors)}`,
+      ${findings.map((finding) => renderFinding(finding, directory))} ${renderScope(summary, context)}
+      ${renderSection(HEADINGS.warnings, warnings)}
+      ${renderSection(HEADINGS.unchecked, summary.uncheckedItems)}
+      ${createStatusTables(summary.trials).map(renderTable)}
+      ${renderSection(HEADINGS.callErrors, summary.callErrors)}`,
   );
 }
 
@@ -204,56 +237,120 @@ function formatLegend(getLabel: (status: TrialStatus) => string): string {
   return STATUSES.map((status) => `${STATUS_STYLES[status].symbol} ${getLabel(status)}`).join(', ');
 }
 
-function translate(english: string) {
-  return renderTranslated(english, SWEEP_TRANSLATIONS);
-}
-
-function renderSection(heading: string, entries: readonly string[]) {
-  if (entries.length === 0) return html``;
+function renderFinding(finding: FindingSummary, directory: string): Markup {
+  const { sequence, details, report } = finding;
+  const linkText = renderBilingual(
+    'The timeline and the logs of a failed run',
+    'A linha do tempo e os registros de uma execução reprovada',
+  );
   return html`<section>
-    <h2>${translate(heading)}</h2>
-    ${renderList(entries)}
+    <h2>${translate(formatFindingHeading(finding))}</h2>
+    ${sequence === undefined ? null : renderSequence(sequence)} ${renderList(details)}
+    ${report === undefined ? null : html`<a href="${toPortablePath(directory, report)}">${linkText}</a>`}
   </section>`;
 }
 
-function renderList(lines: readonly string[]) {
+/** Says what a passed trial asserts, and when and on which version the sweep took place. */
+function renderScope({ seed, durationMs }: SweepSummary, { origin = null, command }: SweepContext): Markup {
+  const claims = origin?.claims ?? [];
+  const explanation = renderBilingual(
+    'In a trial marked ✓, the fault took effect, and afterwards each of these claims that applies to it held:',
+    'Em um ensaio marcado com ✓, a falha teve efeito, e depois se confirmou cada afirmação que se aplica a ele:',
+  );
+  const facts = [
+    origin && renderFact(renderBilingual('start', 'início'), `${formatStartTime(origin.startedAt)} UTC`),
+    renderFact(renderBilingual('duration', 'duração'), formatDuration(durationMs, 'seconds')),
+    origin && renderFact(renderBilingual('source', 'código-fonte'), renderSourceVersion(origin.environment)),
+    renderFact(renderBilingual('seed', 'semente'), String(seed)),
+  ];
+
+  return html`<section>
+    <h2>${HEADINGS.claims}</h2>
+    ${
+      claims.length === 0
+        ? null
+        : html`<p>${explanation}</p>
+            ${renderList(claims)}`
+    }
+    <dl class="facts">${facts}</dl>
+    ${command === undefined ? null : renderCode(renderBilingual('command', 'comando'), command)}
+  </section>`;
+}
+
+function renderSection(heading: Markup, lines: readonly string[]): Markup | null {
+  if (lines.length === 0) return null;
+  return html`<section>
+    <h2>${heading}</h2>
+    ${renderList(lines)}
+  </section>`;
+}
+
+function renderList(lines: readonly string[]): Markup | null {
+  if (lines.length === 0) return null;
   return html`<ul>
-    ${lines.map((line) => html`<li>${translate(line)}</li>`)}
+    ${lines.map((line) => html`<li>${renderLine(line)}</li>`)}
   </ul>`;
 }
 
-function renderTable({ pointKind, columns, rows }: StatusTable) {
+function renderLine(line: string): Markup {
+  for (const [english, portuguese] of Object.entries(PORTUGUESE_CODE_LABELS)) {
+    const prefix = `${english}: `;
+    if (line.startsWith(prefix))
+      return renderCode(renderBilingual(english, portuguese), line.slice(prefix.length));
+  }
+  return translate(line);
+}
+
+function renderCode(label: Markup, code: string): Markup {
+  return html`${label}: <code class="command">${code}</code>`;
+}
+
+function renderTable({ pointKind, columns, rows }: StatusTable): Markup {
   const variantLegend = columns.map(
     ({ variant, description }, index) =>
-      html`${index === 0 ? '' : '; '}${variant}: ${translate(description)}`,
+      html`${index === 0 ? '' : '; '}<code>${variant}</code>: ${translate(description)}`,
+  );
+  const bodyRows = rows.map(
+    ({ point, example = '', statuses }) =>
+      html`<tr>
+        <td class="point">
+          <code>${point}</code>
+          <div class="numbers">${example}</div>
+        </td>
+        ${statuses.map((status, index) => renderCell(status, columns[index]?.variant ?? ''))}
+      </tr>`,
   );
 
-  return html`<section class="long wide">
-    <p class="note">${renderBilingual(LEGEND, PORTUGUESE_LEGEND)}<br />${variantLegend}</p>
-    <table>
-      <tr>
-        <th>${translate(pointKind)}</th>
-        ${columns.map(({ variant }) => html`<th class="property">${variant}</th>`)}
-      </tr>
-      ${rows.map(
-        ({ point, example = '', statuses }) =>
-          html`<tr>
-            <td class="point">
-              <code>${point}</code>
-              <div class="numbers">${example}</div>
-            </td>
-            ${statuses.map(renderCell)}
-          </tr>`,
-      )}
-    </table>
+  return html`<section class="long">
+    <h2>${renderBilingual('Trials', 'Ensaios')}: ${translate(pointKind)}</h2>
+    <p class="note">${PAGE_LEGEND}<br />${variantLegend}</p>
+    <div class="wide">
+      <table class="cards">
+        <thead>
+          <tr>
+            <th class="point">${renderBilingual('fault point', 'ponto de falha')}</th>
+            ${columns.map(({ variant }) => html`<th class="property"><code>${variant}</code></th>`)}
+          </tr>
+        </thead>
+        <tbody>
+          ${bodyRows}
+        </tbody>
+      </table>
+    </div>
   </section>`;
 }
 
-function renderCell(status: TrialStatus | null) {
-  if (status === null) return html`<td class="property"></td>`;
+function renderCell(status: TrialStatus | null, variant: string): Markup {
+  if (status === null) return html`<td class="property blank"></td>`;
 
   const { cssClass, symbol } = STATUS_STYLES[status];
-  return html`<td class="property ${cssClass}" title="${status}">${symbol}</td>`;
+  const label = renderCellLabel(html`<code>${variant}</code>`);
+  const tooltip = `${status} / ${PORTUGUESE_STATUS_LABELS[status][0]}`;
+  return html`<td class="property ${cssClass}" title="${tooltip}">${label}${symbol}</td>`;
+}
+
+function translate<Text extends string>(english: RunTimeText<Text>): Markup {
+  return renderTranslated<string>(english, SWEEP_TRANSLATIONS);
 }
 
 function formatTable({ pointKind, columns, rows }: StatusTable): readonly string[] {
