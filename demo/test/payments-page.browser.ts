@@ -15,7 +15,8 @@ import {
   createPaymentOps,
   createSteadyCalls,
 } from '../../gate/test/support/payment-ops.ts';
-import { launchChromium, NO_CHROMIUM } from './chromium.ts';
+import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
+import { listReportLayoutProblems, SCREENS } from './layout.ts';
 
 const LANGUAGES = [
   { button: 'EN', title: 'Payments under faults' },
@@ -31,10 +32,16 @@ describe('the page about payments', { skip: NO_CHROMIUM }, () => {
   after(() => browser?.close());
 
   for (const { button, title } of LANGUAGES) {
-    it(`fits on one A4 sheet in ${button}, even with a drill and every kind of fault`, async () => {
+    it(`fits every screen and one A4 sheet in ${button}, even with a drill and every kind of fault`, async () => {
       const page = await browser.newPage();
       await page.setContent(renderFullestPage());
       await page.getByRole('button', { name: button }).click();
+      for (const screen of SCREENS) {
+        await page.setViewportSize(screen);
+        if (process.env['SCREENSHOTS'])
+          await screenshot(page, `payments-report-${screen.width}-${button}`, { fullPage: true });
+        assert.deepEqual(await listReportLayoutProblems(page), [], `${screen.width} px`);
+      }
 
       const pdf = await page.pdf({ preferCSSPageSize: true });
       const sheetSizes = [...pdf.toString('latin1').matchAll(/\/MediaBox \[0 0 (\S+) (\S+)\]/g)].map(
