@@ -84,18 +84,6 @@ describe('what a watcher knows of a cluster', () => {
     ).toEqual([ROOT_A]);
   });
 
-  it('counts writes of the whole and of the node that took them', () => {
-    const view = after([
-      announce('n1'),
-      announce('n2'),
-      { type: 'write', at: 1, node: 'n1', outcome: 'acknowledged' },
-      { type: 'write', at: 2, node: 'n2', outcome: 'acknowledged' },
-      { type: 'write', at: 3, node: 'n2', outcome: 'failed' },
-    ]);
-    expect(view.writes).toEqual({ acknowledged: 2, failed: 1 });
-    expect(node(view, 'n2').writes).toEqual({ acknowledged: 1, failed: 1 });
-  });
-
   it('ignores nodes that were never announced, and never goes back in time', () => {
     const view = after([announce('n1', 50), status('stranger', {}), { type: 'clock', at: 40 }]);
     expect(view.nodes.map(({ name }) => name)).toEqual(['n1']);
@@ -105,7 +93,7 @@ describe('what a watcher knows of a cluster', () => {
   it('leaves the view it was given as it was', () => {
     const before = after([announce('n1'), status('n1', {})]);
     const copy = structuredClone(before);
-    reduceClusterView(before, { type: 'write', at: 5, node: 'n1', outcome: 'failed' });
+    reduceClusterView(before, { type: 'reach', at: 5, node: 'n1', reach: 'down' });
     expect(before).toEqual(copy);
   });
 });

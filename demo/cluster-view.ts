@@ -61,7 +61,6 @@ export interface NodeView {
   readonly roots: readonly ObservedRoot[];
   /** How often the node's root has changed, counted by how the new records arrived, such as by a write or by gossip. */
   readonly arrivals: Readonly<Record<RecordOrigin, number>>;
-  readonly writes: WriteCount;
   /** The sequence number of the newest event from the node's current process, or null if there is none yet. */
   readonly lastEventId: number | null;
 }
@@ -102,18 +101,12 @@ interface ModeSwitch {
   readonly at: number;
 }
 
-interface WriteCount {
-  readonly acknowledged: number;
-  readonly failed: number;
-}
-
 export interface ClusterView {
   readonly startedAt: number;
   /** The time of the newest event. */
   readonly now: number;
   /** The nodes, in the order in which they were added. */
   readonly nodes: readonly NodeView[];
-  readonly writes: WriteCount;
 }
 
 /** Something that the observer has learned. `at` is the time of the event, and `node` is the name of a node. */
@@ -141,8 +134,6 @@ export type ViewEvent = { readonly at: number } &
     | { readonly type: 'lattice'; readonly node: string; readonly dated: TimestampedEvent }
     /** The node has become reachable or unreachable. */
     | { readonly type: 'reach'; readonly node: string; readonly reach: 'up' | 'down' }
-    /** A client's write has ended. */
-    | { readonly type: 'write'; readonly node: string; readonly outcome: 'acknowledged' | 'failed' }
     /** Time has passed. */
     | { readonly type: 'clock' }
   );
@@ -152,11 +143,10 @@ const MAX_RECENT_ROOTS = 64;
 /** How long a root is kept after the next root has replaced it. */
 const ROOT_RETENTION_MS = 4000;
 
-const NO_WRITES: WriteCount = { acknowledged: 0, failed: 0 };
 const NO_ARRIVALS = { write: 0, gossip: 0, push: 0, sync: 0 } as const;
 
 export function createEmptyClusterView(startedAt: number): ClusterView {
-  return { startedAt, now: startedAt, nodes: [], writes: NO_WRITES };
+  return { startedAt, now: startedAt, nodes: [] };
 }
 
 /** Returns the view after the event. An event about an unknown node changes no node, but still advances the time. */
@@ -185,13 +175,6 @@ export function reduceClusterView(previousView: ClusterView, event: ViewEvent): 
       return updateNode(view, event.node, (node) => applyNodeEvent(node, event.dated));
     case 'reach':
       return updateNode(view, event.node, event.reach === 'up' ? markReachable : markUnreachable);
-    case 'write': {
-      const viewWithNewTotal = { ...view, writes: countWrite(view.writes, event.outcome) };
-      return updateNode(viewWithNewTotal, event.node, (node) => ({
-        ...node,
-        writes: countWrite(node.writes, event.outcome),
-      }));
-    }
     case 'clock':
       return view;
   }
@@ -221,7 +204,6 @@ function createNodeView(name: string, url: string): NodeView {
     lastSwitch: null,
     roots: [],
     arrivals: NO_ARRIVALS,
-    writes: NO_WRITES,
     lastEventId: null,
   };
 }
@@ -353,8 +335,4 @@ function applyNodeEvent(previousNode: NodeView, timestampedEvent: TimestampedEve
 function updateStatus(node: NodeView, update: (status: NodeStatus) => NodeStatus): NodeView {
   const status = node.said;
   return status === null ? node : { ...node, said: update(status) };
-}
-
-function countWrite(counts: WriteCount, outcome: 'acknowledged' | 'failed'): WriteCount {
-  return { ...counts, [outcome]: counts[outcome] + 1 };
 }

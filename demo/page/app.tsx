@@ -26,20 +26,17 @@ import { ENGLISH } from './page-texts.en.ts';
 import { PORTUGUESE } from './page-texts.pt.ts';
 import { LimitsView } from './limits-view.tsx';
 import { ServiceMeasures } from './service-measures.tsx';
-import { useSettings } from './settings.ts';
+import { TABS, useSettings } from './settings.ts';
+import type { Tab } from './settings.ts';
 import { useRoomState } from './room-store.ts';
-import type { RoomStore } from './room-store.ts';
+import type { CommandFailure, RoomStore } from './room-store.ts';
 import { PayerControls, PaymentsView } from './payments-view.tsx';
 import { TableView } from './table-view.tsx';
 import { Toast } from './toast.tsx';
-import { TourCaption } from './tour-caption.tsx';
+import { findCaptionedTour, findCurrentStep, TourCaption } from './tour-caption.tsx';
 import { TrafficChart } from './traffic-chart.tsx';
 
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE };
-
-/** The tabs of the main panel. The `lattice` tab shows the cluster as a graph. */
-const TABS = ['payments', 'drill', 'lattice', 'table', 'limits'] as const;
-type Tab = (typeof TABS)[number];
 
 /** The tab that shows the effect of a step of the tour. All other steps use the tab `payments`. */
 const TAB_BY_TOUR_STEP: Partial<Record<TourStepName, Tab>> = {
@@ -58,12 +55,12 @@ export function App({ store }: AppProps) {
   // The view is null until the server has sent it, and is stale if the server has been silent for too long.
   const { view: serverView, isStale } = useRoomState(store);
   const settings = useSettings();
-  const [activeTab, setActiveTab] = useState<Tab>('payments');
+  const { tab: activeTab, setTab: setActiveTab } = settings;
   const [selectedNode, selectNode] = useState<string | null>(null);
   const [searchText, setSearchText] = useState('');
   // While this is true, the visitor can draw a line across the graph to partition the cluster.
   const [isDrawing, setIsDrawing] = useState(false);
-  const [commandError, setCommandError] = useState<string | null>(null);
+  const [commandFailure, setCommandFailure] = useState<CommandFailure | null>(null);
   // A command counts as running from the click on, although the server reports it a moment later.
   const [sentCommands, setSentCommands] = useState<readonly Command[]>([]);
   const view = serverView && {
@@ -83,10 +80,10 @@ export function App({ store }: AppProps) {
   const sendCommandAndWait = useCallback<RoomStore['sendCommand']>(
     async (command) => {
       setSentCommands((commands) => [...commands, command]);
-      const error = await store.sendCommand(command);
+      const failure = await store.sendCommand(command);
       setSentCommands((commands) => commands.filter((sent) => sent !== command));
-      setCommandError(error);
-      return error;
+      setCommandFailure(failure);
+      return failure;
     },
     [store],
   );
@@ -98,12 +95,12 @@ export function App({ store }: AppProps) {
     document.title = `Aethel Lattice · ${texts.pageTitle}`;
   }, [texts]);
 
-  // When the guided tour announces a step, the page switches to the tab that shows the step's effect.
-  const announcedStep = view?.tour?.steps.find((step) => step.state === 'announced')?.name;
+  // During the guided tour, the page switches to the tab that shows the effect of the current step.
+  const tour = view && findCaptionedTour(view);
+  const currentStep = tour?.running === true ? findCurrentStep(tour)?.name : undefined;
   useEffect(() => {
-    if (announcedStep === undefined) return;
-    setActiveTab(TAB_BY_TOUR_STEP[announcedStep] ?? 'payments');
-  }, [announcedStep]);
+    if (currentStep !== undefined) setActiveTab(TAB_BY_TOUR_STEP[currentStep] ?? 'payments');
+  }, [currentStep]);
 
   if (view === null) return <p class="connecting">{texts.connecting}</p>;
 
@@ -168,7 +165,7 @@ export function App({ store }: AppProps) {
           <EventLog />
         </main>
         <ScreenReaderAnnouncer />
-        <Toast text={commandError} close={() => setCommandError(null)} />
+        <Toast failure={commandFailure} close={() => setCommandFailure(null)} />
       </div>
     </PageContext.Provider>
   );

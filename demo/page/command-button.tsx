@@ -29,8 +29,8 @@ export function CommandButton({
   const { isRunning, isBlocked } = useCommandState(command);
 
   const send = async (): Promise<void> => {
-    const error = await sendCommandAndWait(command);
-    if (error === null) onSuccess?.();
+    const failure = await sendCommandAndWait(command);
+    if (failure === null) onSuccess?.();
   };
 
   return (

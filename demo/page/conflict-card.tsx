@@ -3,13 +3,17 @@
  * which all nodes return, and the other values (the siblings), which the nodes keep until a later write resolves the
  * conflict.
  */
+import { useState } from 'preact/hooks';
 import { CommandButton } from './command-button.tsx';
 import { usePage } from './page-context.ts';
 
 export function ConflictCard() {
   const { view, texts } = usePage();
   const { conflict } = view;
-  if (conflict === null) return null;
+  const [dismissedId, setDismissedId] = useState<string | null>(null);
+  // Each conflict has a new key, but the keys begin anew when the demo is restarted.
+  const conflictId = `${view.cluster.startedAt} ${conflict?.key}`;
+  if (conflict === null || conflictId === dismissedId) return null;
 
   const isResolved = conflict.settled;
   return (
@@ -27,7 +31,14 @@ export function ConflictCard() {
           “{sibling}” <span class="quiet">{texts.siblingNote}</span>
         </p>
       ))}
-      {!isResolved && <CommandButton command={{ do: 'settle' }}>{texts.resolveConflictButton}</CommandButton>}
+      <div class="button-row">
+        {!isResolved && (
+          <CommandButton command={{ do: 'settle' }}>{texts.resolveConflictButton}</CommandButton>
+        )}
+        <button type="button" class="button is-quiet" onClick={() => setDismissedId(conflictId)}>
+          {texts.closeButton}
+        </button>
+      </div>
     </div>
   );
 }

@@ -88,7 +88,6 @@ export function Controls({ startDrawing }: ControlsProps) {
         )}
         {openForm === 'write' && <WriteForm nodeNames={nodeNames} close={closeForm} />}
       </fieldset>
-      <ConflictCard />
       <div class="panel-head">
         <h2 class="panel-title">{texts.activeFaultsHeading}</h2>
         <p class="running-command is-warn" role="status">
@@ -104,6 +103,7 @@ export function Controls({ startDrawing }: ControlsProps) {
           ))}
         </ul>
       )}
+      <ConflictCard />
     </section>
   );
 }
@@ -220,9 +220,8 @@ function ZoneCutButtons() {
 /** Shows an active fault with its age, whether its effect has been verified, and a button that heals it. */
 function FaultListItem({ fault }: { readonly fault: FaultView }) {
   const { store, texts, formatter } = usePage();
-  // `mechanism` describes how the fault is caused. `droppedCount` is the number of packets or chunks of data that the
-  // fault has dropped.
-  const { means: mechanism, from: injectedAt, dropped: droppedCount } = fault;
+  // `droppedCount` is the number of packets or chunks of data that the fault has dropped.
+  const { from: injectedAt, dropped: droppedCount } = fault;
   const ageMs = store.getServerTime() - injectedAt;
   const hasBeenChecked = fault.proven !== null;
   const isVerified = fault.proven === true;
@@ -230,14 +229,14 @@ function FaultListItem({ fault }: { readonly fault: FaultView }) {
   return (
     <li class="fault">
       <div>
-        <strong title={mechanism}>{texts.describeFault(fault.request)}</strong>
+        <strong>{texts.describeFault(fault.request)}</strong>
         <span class="quiet">
           {formatter.formatElapsedTime(ageMs)}
           {droppedCount > 0 && ` · ${texts.describeDroppedCount(formatter.formatCount(droppedCount))}`}
           {hasBeenChecked && (
             <span class={isVerified ? 'is-good' : 'is-bad'}>
               {' · '}
-              {isVerified ? `✓ ${texts.verified}` : texts.notVerified}
+              {isVerified ? `✓\u00A0${texts.verified}` : texts.notVerified}
             </span>
           )}
         </span>

@@ -4,6 +4,7 @@
  */
 import { useState } from 'preact/hooks';
 import type { TakeoverResult } from '../room/model.ts';
+import { getShownFigures } from '../room/reducer.ts';
 import { CommandButton } from './command-button.tsx';
 import { LostPaymentsDialog } from './lost-payments-dialog.tsx';
 import { usePage } from './page-context.ts';
@@ -11,7 +12,7 @@ import { usePage } from './page-context.ts';
 export function DrillControls() {
   const { view, texts } = usePage();
   const { drillView: drillTexts } = texts;
-  const result = (view.closedSession ?? view).drill?.result ?? null;
+  const result = getShownFigures(view).drill?.result ?? null;
 
   return (
     <div class="story-controls">

@@ -40,22 +40,22 @@ export function EventLog() {
 /** Announces the newest important log entry to screen readers. Skipped entries can still be read in the log. */
 export function ScreenReaderAnnouncer() {
   const { view, texts, formatter } = usePage();
-  const [announcement, setAnnouncement] = useState('');
+  const [announcedEntry, setAnnouncedEntry] = useState<LogEntry | null>(null);
   const timerRef = useRef<number | undefined>(undefined);
   const importantLine = view.log.findLast((line) => getSeverity(line.fact) !== 'plain');
 
   useEffect(() => {
     if (importantLine === undefined) return;
 
-    const announce = (): void => setAnnouncement(texts.describeLogEntry(importantLine.fact, formatter));
+    const announce = (): void => setAnnouncedEntry(importantLine.fact);
     window.clearTimeout(timerRef.current);
     timerRef.current = window.setTimeout(announce, ANNOUNCEMENT_DELAY_MS);
-  }, [importantLine?.id, texts]);
+  }, [importantLine?.id]);
 
   // The CSS class `for-ears` hides the element from everything except screen readers.
   return (
     <p class="for-ears" role="status" aria-live="polite">
-      {announcement}
+      {announcedEntry !== null && texts.describeLogEntry(announcedEntry, formatter)}
     </p>
   );
 }
@@ -66,6 +66,7 @@ function getSeverity(entry: LogEntry): 'plain' | 'good' | 'warn' | 'bad' {
     case 'written':
       return entry.unconfirmedCopies === undefined ? 'plain' : 'warn';
     case 'started':
+    case 'renewed':
     case 'reconciled':
       return 'plain';
     case 'mode':

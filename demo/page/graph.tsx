@@ -162,7 +162,7 @@ function NodeButton({ appearance, layout, isDrawing }: NodeButtonProps) {
   const status = getCurrentStatus(appearance);
   const label = texts.describeNode({
     name: node.zone === null ? node.name : `${node.name}, ${texts.zone} ${node.zone}`,
-    mode: status?.mode ?? '',
+    mode: status === null ? '' : texts.modes[status.mode],
     groupLetter: getGroupLetter(groupIndex),
     p2pPeerCount: status?.aliveP2p ?? 0,
     httpPeerCount: status?.aliveHttp ?? 0,

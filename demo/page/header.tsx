@@ -5,6 +5,7 @@
  */
 import type { RoomView } from '../room/model.ts';
 import { groupNodesByState } from '../room/groups.ts';
+import { listStalledSites } from '../room/situation.ts';
 import { isResponding } from '../cluster-view.ts';
 import type { NodeView } from '../cluster-view.ts';
 import { CommandButton } from './command-button.tsx';
@@ -113,13 +114,6 @@ function isLedgerOpen(view: RoomView): boolean {
   // `books` is the state of the ledger, or null before the ledger has started.
   const ledger = view.books;
   return ledger !== null && !ledger.isClosed;
-}
-
-/** Lists the names of the sites that have stopped settling payments. The list is empty while the ledger is closed. */
-function listStalledSites(view: RoomView): readonly string[] {
-  const ledger = view.books;
-  if (ledger === null || ledger.isClosed) return [];
-  return ledger.sites.filter((site) => !site.isPaying).map((site) => site.name);
 }
 
 function Logo() {

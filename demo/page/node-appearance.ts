@@ -56,7 +56,8 @@ export function getCurrentStatus(appearance: NodeAppearance): NodeStatus | null 
 /** Collects the texts by which a visitor can search for the node. */
 export function toSearchableNode({ node, condition }: NodeAppearance, texts: PageTexts): SearchableNode {
   const status = node.said;
-  const statusLabel = condition === null ? status?.mode : texts.conditions[condition];
+  const modeLabel = status === null ? undefined : texts.modes[status.mode];
+  const statusLabel = condition === null ? modeLabel : texts.conditions[condition];
   return {
     name: node.name,
     labels: [node.zone, statusLabel].filter(isPresent),

@@ -8,6 +8,7 @@
  *
  * All lengths are in pixels.
  */
+import type { SyncMode } from '../../node/protocol/events.ts';
 import { matchesSearch } from '../room/search.ts';
 import { createArcPath, MIN_FULL_SIZE_RADIUS } from './layout.ts';
 import type { Point } from './layout.ts';
@@ -110,12 +111,13 @@ function getNameFontSize(discRadius: number): number {
   return discRadius > LARGE_FONT_RADIUS ? FONT_SIZES.large : FONT_SIZES.medium;
 }
 
-function ModeBadge({ mode }: { readonly mode: string }) {
-  const width = mode.length * BADGE_CHARACTER_WIDTH + BADGE_PADDING;
+function ModeBadge({ mode }: { readonly mode: SyncMode }) {
+  const label = usePage().texts.modes[mode];
+  const width = label.length * BADGE_CHARACTER_WIDTH + BADGE_PADDING;
   return (
     <g class={`badge badge-${mode.toLowerCase()}`}>
       <rect x={-width / 2} y={-8} width={width} height={18} rx={9} />
-      <text y={5}>{mode}</text>
+      <text y={5}>{label}</text>
     </g>
   );
 }

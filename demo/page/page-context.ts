@@ -28,7 +28,7 @@ export interface PageContextValue {
   /** Sends a command to the server, and shows an error message if the command fails. */
   readonly sendCommand: (command: Command) => void;
   /**
-   * Works like `sendCommand`, but resolves when the server has responded. The result is the error message, or null if
+   * Works like `sendCommand`, but resolves when the server has responded. The result is the failure, or null if
    * the command succeeded.
    */
   readonly sendCommandAndWait: RoomStore['sendCommand'];

@@ -5,7 +5,14 @@
  * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
  */
 import type { Command } from '../room/commands.ts';
-import type { CutLung, DrillView, FaultRequest, LogEntry, TakeoverResult } from '../room/model.ts';
+import type {
+  AuditVerdict,
+  CutLung,
+  DrillView,
+  FaultRequest,
+  LogEntry,
+  TakeoverResult,
+} from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { NumberFormatter } from './number-formatter.ts';
 import { describeFault } from './page-texts.ts';
@@ -13,7 +20,11 @@ import type { FaultTexts, NodeSummary, PageTexts } from './page-texts.ts';
 
 const LUNG_NAMES: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P and HTTP' };
 const SITE_NAMES: Readonly<Record<string, string>> = { north: 'North', south: 'South' };
-const AUDIT_VERDICTS: Readonly<Record<string, string>> = { pass: 'passed', fail: 'FAILED' };
+const AUDIT_VERDICTS: Readonly<Record<AuditVerdict, string>> = {
+  pass: 'passed',
+  fail: 'FAILED',
+  inconclusive: 'inconclusive',
+};
 
 const FAULT_TEXTS: FaultTexts = {
   allNodes: 'all nodes',
@@ -107,6 +118,7 @@ export const ENGLISH: PageTexts = {
     cutHttp: 'HTTP cut',
     cutBoth: 'isolated',
   },
+  modes: { P2P: 'P2P', HTTP: 'HTTP', NONE: 'NONE' },
   target: 'Target',
   allNodes: 'all',
   searchPlaceholder: 'Find a node',
@@ -139,18 +151,20 @@ export const ENGLISH: PageTexts = {
   applyPartitionButton: 'Partition',
   cancelButton: 'Cancel',
   key: 'Key',
+  exampleKey: 'greeting',
   value: 'Value',
   siblingNote: 'kept as well',
   winnerNote: 'shown on every node',
   describeAgreement: (count) => `${count} nodes agree`,
   conflictResolvedNote: 'resolved: one value again',
   chartTitle: 'Payments',
+  closedChartTitle: 'Audited ledger',
   settledPayments: 'settled',
   latePayments: 'late',
   perSecond: '/s',
   describeTimeWindow: (seconds) => `last ${seconds} s`,
-  describeChart: (settledPerSecond, lateCount) =>
-    `Payments per second, last two minutes: ${settledPerSecond} settled, ${lateCount} late`,
+  describeChart: (settledCount, lateCount) =>
+    `Chart of the payments per second. This ledger has ${settledCount} settled and ${lateCount} late payments.`,
   measures: {
     heading: 'Service of this ledger, including all deliberate faults',
     closedHeading: 'Service of the audited ledger, including all deliberate faults',
@@ -273,7 +287,6 @@ export const ENGLISH: PageTexts = {
   root: 'Root',
   peers: 'Peers P2P / HTTP',
   keys: 'Keys',
-  writes: 'Payments',
   arrivals: 'Received by gossip / push / sync',
   condition: 'Condition',
   describeFault: formatFaultName,
@@ -366,11 +379,19 @@ export const ENGLISH: PageTexts = {
         return 'payments no longer settle';
       case 'violation':
         return 'a check of the ledger failed; see Evidence';
+      case 'undecided':
+        return 'no violation, but not every claim is proven; see Evidence';
       case 'error':
-        return detail.text;
+        return 'the step could not be completed; see the terminal';
     }
   },
   describeTourResult: (passedCount, totalCount) => `${passedCount} of ${totalCount} hypotheses confirmed`,
+  commandFailures: {
+    unreachable: 'The demo does not respond. Check that it is still running in the terminal.',
+    invalid: 'The demo does not accept this input. If it has a key, choose another one.',
+    forbidden: 'The demo accepts no commands from this page. Open the address that the terminal shows.',
+    crashed: 'The action has failed. The terminal has the details.',
+  },
   closeButton: 'Close',
 };
 
@@ -423,7 +444,7 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
       return 'Two sites settle payments. Each holds a part of the money, and goes on if any one machine fails.';
     case 'down': {
       const pause = formatter.formatDuration(situation.pauseMs);
-      return `The ${situation.site} has settled nothing for ${pause}. Payers wait.`;
+      return `${describePaymentStatus(situation.sites)}. Payers have been waiting for ${pause}.`;
     }
     case 'drill':
       return describeDrill(situation.drill);
@@ -492,10 +513,10 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
       return `${getSiteName(entry.site)} ${entry.isPaying ? 'pays again' : 'has stopped paying'}`;
     case 'takeover':
       return `Takeover: ${describeTakeover(entry.result, formatter)}`;
-    case 'audited': {
-      const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusive';
-      return `Audit: ${verdict}. A new ledger starts.`;
-    }
+    case 'audited':
+      return `Audit: ${AUDIT_VERDICTS[entry.verdict]}. A new ledger starts.`;
+    case 'renewed':
+      return 'A new ledger replaces the unused one';
     case 'reconciled':
       return `${summarizeNodes(entry.nodes)} received ${formatter.formatCount(entry.records)} missing records`;
     case 'conflict':
@@ -514,6 +535,6 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
       return `Tour, ${title}: ${ENGLISH.stepStates[entry.state]}`;
     }
     case 'error':
-      return `Lab error: ${entry.detail}`;
+      return 'The lab reports a problem. The terminal has the details.';
   }
 }

@@ -6,7 +6,14 @@
  * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
  */
 import type { Command } from '../room/commands.ts';
-import type { CutLung, DrillView, FaultRequest, LogEntry, TakeoverResult } from '../room/model.ts';
+import type {
+  AuditVerdict,
+  CutLung,
+  DrillView,
+  FaultRequest,
+  LogEntry,
+  TakeoverResult,
+} from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { NumberFormatter } from './number-formatter.ts';
 import { describeFault } from './page-texts.ts';
@@ -14,7 +21,11 @@ import type { FaultTexts, NodeSummary, PageTexts } from './page-texts.ts';
 
 const LUNG_NAMES: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P e HTTP' };
 const SITE_NAMES: Readonly<Record<string, string>> = { north: 'Norte', south: 'Sul' };
-const AUDIT_VERDICTS: Readonly<Record<string, string>> = { pass: 'aprovada', fail: 'REPROVADA' };
+const AUDIT_VERDICTS: Readonly<Record<AuditVerdict, string>> = {
+  pass: 'aprovada',
+  fail: 'REPROVADA',
+  inconclusive: 'inconclusiva',
+};
 
 const FAULT_TEXTS: FaultTexts = {
   allNodes: 'todos os nós',
@@ -109,6 +120,7 @@ export const PORTUGUESE: PageTexts = {
     cutHttp: 'sem HTTP',
     cutBoth: 'isolado',
   },
+  modes: { P2P: 'P2P', HTTP: 'HTTP', NONE: 'NENHUM' },
   target: 'Alvo',
   allNodes: 'todos',
   searchPlaceholder: 'Buscar um nó',
@@ -141,18 +153,20 @@ export const PORTUGUESE: PageTexts = {
   applyPartitionButton: 'Particionar',
   cancelButton: 'Cancelar',
   key: 'Chave',
+  exampleKey: 'saudação',
   value: 'Valor',
   siblingNote: 'também preservado',
   winnerNote: 'exibido em todos os nós',
   describeAgreement: (count) => `${count} nós de acordo`,
   conflictResolvedNote: 'resolvido: um único valor',
   chartTitle: 'Pagamentos',
+  closedChartTitle: 'Livro auditado',
   settledPayments: 'liquidados',
   latePayments: 'atrasados',
   perSecond: '/s',
   describeTimeWindow: (seconds) => `últimos ${seconds} s`,
-  describeChart: (settledPerSecond, lateCount) =>
-    `Pagamentos por segundo, últimos dois minutos: ${settledPerSecond} liquidados, ${lateCount} atrasados`,
+  describeChart: (settledCount, lateCount) =>
+    `Gráfico dos pagamentos por segundo. Este livro-razão tem ${settledCount} liquidados e ${lateCount} atrasados.`,
   measures: {
     heading: 'Nível de serviço, incluindo as falhas provocadas',
     closedHeading: 'Nível de serviço do livro auditado, com as falhas provocadas',
@@ -277,7 +291,6 @@ export const PORTUGUESE: PageTexts = {
   root: 'Raiz',
   peers: 'Pares P2P / HTTP',
   keys: 'Chaves',
-  writes: 'Pagamentos',
   arrivals: 'Recebido por gossip / push / sync',
   condition: 'Condição',
   describeFault: formatFaultName,
@@ -368,11 +381,19 @@ export const PORTUGUESE: PageTexts = {
         return 'os pagamentos deixaram de ser liquidados';
       case 'violation':
         return 'uma verificação do livro-razão falhou; veja Evidências';
+      case 'undecided':
+        return 'sem violação, mas nem tudo foi provado; veja Evidências';
       case 'error':
-        return detail.text;
+        return 'o passo não pôde ser concluído; veja o terminal';
     }
   },
   describeTourResult: (passedCount, totalCount) => `${passedCount} de ${totalCount} hipóteses confirmadas`,
+  commandFailures: {
+    unreachable: 'A demonstração não responde. Verifique no terminal se ela ainda está em execução.',
+    invalid: 'A demonstração não aceita estes dados. Se há uma chave, escolha outra.',
+    forbidden: 'A demonstração não aceita comandos desta página. Abra o endereço indicado no terminal.',
+    crashed: 'A ação falhou. Os detalhes estão no terminal.',
+  },
   closeButton: 'Fechar',
 };
 
@@ -425,7 +446,7 @@ function describeSituation(situation: Situation, formatter: NumberFormatter): st
       return 'Dois sites liquidam pagamentos. Cada um detém parte do dinheiro e segue se uma máquina falhar.';
     case 'down': {
       const pause = formatter.formatDuration(situation.pauseMs);
-      return `O site ${getSiteName(situation.site)} está fora do ar há ${pause}. Os pagadores aguardam.`;
+      return `${describePaymentStatus(situation.sites)}. Os pagadores aguardam há ${pause}.`;
     }
     case 'drill':
       return describeDrill(situation.drill);
@@ -496,10 +517,10 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
       return `O site ${getSiteName(entry.site)} ${entry.isPaying ? 'voltou ao ar' : 'ficou fora do ar'}`;
     case 'takeover':
       return `Contingência: ${describeTakeover(entry.result, formatter)}`;
-    case 'audited': {
-      const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusiva';
-      return `Auditoria: ${verdict}. Começa um novo livro-razão.`;
-    }
+    case 'audited':
+      return `Auditoria: ${AUDIT_VERDICTS[entry.verdict]}. Começa um novo livro-razão.`;
+    case 'renewed':
+      return 'Um novo livro-razão substitui o que ficou sem uso';
     case 'reconciled': {
       const subjectAndVerb = formatNodesWithVerb(entry.nodes, 'recebeu', 'receberam');
       return `${subjectAndVerb} ${formatter.formatCount(entry.records)} registros que faltavam`;
@@ -520,6 +541,6 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
       return `Roteiro, ${title}: ${PORTUGUESE.stepStates[entry.state]}`;
     }
     case 'error':
-      return `Erro do laboratório: ${entry.detail}`;
+      return 'O laboratório relata um problema. Os detalhes estão no terminal.';
   }
 }

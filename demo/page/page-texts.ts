@@ -5,6 +5,7 @@
  * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
  * node's two transports, P2P or HTTP.
  */
+import type { SyncMode } from '../../node/protocol/events.ts';
 import type { Command } from '../room/commands.ts';
 import type {
   PaymentAttempt,
@@ -64,6 +65,7 @@ export interface PageTexts {
   readonly conditions: Readonly<
     Record<'killed' | 'frozen' | 'down' | 'starting' | 'cutP2p' | 'cutHttp' | 'cutBoth', string>
   >;
+  readonly modes: Readonly<Record<SyncMode, string>>;
   readonly searchPlaceholder: string;
 
   // The headings and buttons of the control panel.
@@ -107,6 +109,8 @@ export interface PageTexts {
   readonly applyPartitionButton: string;
   readonly cancelButton: string;
   readonly key: string;
+  /** The key that the form suggests. */
+  readonly exampleKey: string;
   readonly value: string;
 
   // The card that shows a conflict between concurrent writes.
@@ -120,13 +124,15 @@ export interface PageTexts {
 
   // The chart of payments, and the panel with the measures.
   readonly chartTitle: string;
+  /** The title while the chart still shows the ledger that was just audited. */
+  readonly closedChartTitle: string;
   readonly settledPayments: string;
   /** The label of the payments that had no outcome in time. */
   readonly latePayments: string;
   readonly perSecond: string;
   readonly describeTimeWindow: (seconds: number) => string;
   /** Describes the chart for screen readers. Both arguments are formatted numbers. */
-  readonly describeChart: (settledPerSecond: string, lateCount: string) => string;
+  readonly describeChart: (settledCount: string, lateCount: string) => string;
   readonly measures: MeasuresPanelTexts;
 
   // The content of the payments tab.
@@ -142,8 +148,6 @@ export interface PageTexts {
   readonly root: string;
   readonly peers: string;
   readonly keys: string;
-  /** The column with the numbers of settled and late payments. */
-  readonly writes: string;
   /** The column that counts the received records by how they arrived. */
   readonly arrivals: string;
   readonly condition: string;
@@ -162,6 +166,7 @@ export interface PageTexts {
   readonly describeTourResult: (passedCount: number, totalCount: number) => string;
 
   // The error message for a failed command.
+  readonly commandFailures: Readonly<Record<'unreachable' | 'invalid' | 'forbidden' | 'crashed', string>>;
   readonly closeButton: string;
 }
 
@@ -226,7 +231,6 @@ interface DrillViewTexts {
 
 export interface MeasureTexts {
   readonly label: string;
-  /** The tooltip. */
   readonly definition: string;
 }
 

@@ -17,6 +17,7 @@ import { CommandButton } from './command-button.tsx';
 import { usePage } from './page-context.ts';
 import { ReceiptDialog } from './receipt-dialog.tsx';
 import { SiteMap } from './site-map.tsx';
+import { findCaptionedTour } from './tour-caption.tsx';
 
 /**
  * The CSS class for each verdict of a checker. A checker can pass only at the final audit. Until then, its verdict is
@@ -37,7 +38,8 @@ export function PaymentsView({ children }: { readonly children: ComponentChildre
 
   const situation = determineSituation(view, ledger);
   // The caption of the guided tour takes the place of the sentence, unless something is wrong after the tour.
-  const hasCaptionInstead = view.tour !== null && (view.tour.running || situation.type === 'well');
+  const tour = findCaptionedTour(view);
+  const hasCaptionInstead = tour !== null && (tour.running || ['well', 'closed'].includes(situation.type));
 
   return (
     <div class="story" tabIndex={0} role="group" aria-label={texts.payments}>
@@ -137,7 +139,7 @@ function CheckerResults({ ledger }: { readonly ledger: LedgerView }) {
       <h2 class={`panel-title${hasFailedCheck ? ' is-bad' : ''}`}>{texts.paymentsView.checksHeading}</h2>
       <ul>
         {ledger.checks.map(({ name, verdict }) => (
-          <li key={name} data-verdict={verdict} title={name}>
+          <li key={name} data-verdict={verdict}>
             <span class={VERDICT_CLASSES[verdict]}>{verdict === 'fail' ? '✗' : '✓'}</span>{' '}
             {texts.paymentsView.checks[name] ?? name}
           </li>

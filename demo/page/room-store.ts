@@ -21,6 +21,11 @@ const STALE_CHECK_INTERVAL_MS = 250;
  */
 const MAX_PENDING_EVENTS = 5000;
 
+/** Why a command has failed. Only a refusal has a message, which the server has written in the page's language. */
+export type CommandFailure =
+  | { readonly type: 'refused'; readonly message: string }
+  | { readonly type: 'unreachable' | 'invalid' | 'forbidden' | 'crashed' };
+
 export interface RoomStoreState {
   /** The room's data, or null before the first snapshot has arrived. */
   readonly view: RoomView | null;
@@ -36,8 +41,8 @@ export interface RoomStore {
   readonly onChange: (listener: () => void) => () => void;
   /** Calls the listener with every event, which animations need. Returns a function that removes the listener. */
   readonly onEvent: (listener: (event: RoomEvent) => void) => () => void;
-  /** Sends a command to the server. Resolves with an error message, or with null if the command succeeded. */
-  readonly sendCommand: (command: Command) => Promise<string | null>;
+  /** Sends a command to the server. Resolves with null if the command has succeeded. */
+  readonly sendCommand: (command: Command) => Promise<CommandFailure | null>;
 }
 
 /** Connects to the server's event stream, and returns a store that follows that stream. */
@@ -49,6 +54,8 @@ export function createRoomStore(): RoomStore {
   let lastMessageAt = performance.now();
   // The id from `requestAnimationFrame`, or 0 while no frame is requested.
   let frameRequestId = 0;
+  // The server accepts only commands with the token of its current start, which begins each event stream.
+  let token = '';
 
   const setState = (newState: RoomStoreState): void => {
     state = newState;
@@ -67,23 +74,33 @@ export function createRoomStore(): RoomStore {
     }
   };
 
-  const source = new EventSource('room/events');
-  source.addEventListener('snapshot', (message) => {
-    lastMessageAt = performance.now();
-    // The snapshot already includes the effects of all earlier events.
-    pendingEvents = [];
-    setState({ view: JSON.parse(message.data) as RoomView, isStale: false });
-  });
-  source.addEventListener('events', (message) => {
-    lastMessageAt = performance.now();
-    const events = JSON.parse(message.data) as readonly RoomEvent[];
-    pendingEvents.push(...events);
+  const connect = (): EventSource => {
+    const source = new EventSource('room/events');
+    source.addEventListener('token', (message) => {
+      token = message.data as string;
+    });
+    source.addEventListener('snapshot', (message) => {
+      lastMessageAt = performance.now();
+      // The snapshot already includes the effects of all earlier events.
+      pendingEvents = [];
+      setState({ view: JSON.parse(message.data) as RoomView, isStale: false });
+    });
+    source.addEventListener('events', (message) => {
+      lastMessageAt = performance.now();
+      const events = JSON.parse(message.data) as readonly RoomEvent[];
+      pendingEvents.push(...events);
 
-    if (pendingEvents.length > MAX_PENDING_EVENTS) applyPendingEvents();
-    else if (frameRequestId === 0) frameRequestId = requestAnimationFrame(applyPendingEvents);
-  });
+      if (pendingEvents.length > MAX_PENDING_EVENTS) applyPendingEvents();
+      else if (frameRequestId === 0) frameRequestId = requestAnimationFrame(applyPendingEvents);
+    });
+    return source;
+  };
+  let eventSource = connect();
 
   setInterval(() => {
+    // A browser reconnects by itself, but not after an error response, which a proxy sends while the demo restarts.
+    if (eventSource.readyState === EventSource.CLOSED) eventSource = connect();
+
     const isStale = performance.now() - lastMessageAt > STALE_AFTER_MS;
     if (isStale !== state.isStale) setState({ ...state, isStale });
   }, STALE_CHECK_INTERVAL_MS);
@@ -103,7 +120,7 @@ export function createRoomStore(): RoomStore {
       eventListeners.add(listener);
       return () => eventListeners.delete(listener);
     },
-    sendCommand: postCommand,
+    sendCommand: (command) => postCommand(command, token),
   };
 }
 
@@ -118,11 +135,7 @@ export function useRoomState(store: RoomStore): RoomStoreState {
   return store.getState();
 }
 
-async function postCommand(command: Command): Promise<string | null> {
-  // The server puts a token into the page's HTML, and accepts only commands that carry this token.
-  const tokenElement = document.querySelector<HTMLMetaElement>('meta[name="aethel-room-token"]');
-  const token = tokenElement?.content ?? '';
-
+async function postCommand(command: Command, token: string): Promise<CommandFailure | null> {
   try {
     const response = await fetch('room/command', {
       method: 'POST',
@@ -134,10 +147,14 @@ async function postCommand(command: Command): Promise<string | null> {
       body: JSON.stringify(command),
     });
     if (response.ok) return null;
+    if (response.status === 400) return { type: 'invalid' };
+    if (response.status === 403) return { type: 'forbidden' };
+    if (response.status === 500) return { type: 'crashed' };
+    if (response.status !== 409) return { type: 'unreachable' };
 
-    const problem = (await response.json()) as { readonly detail?: unknown };
-    return typeof problem.detail === 'string' ? problem.detail : `HTTP ${response.status}`;
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    const problem = (await response.json()) as { readonly detail: string };
+    return { type: 'refused', message: problem.detail };
+  } catch {
+    return { type: 'unreachable' };
   }
 }

@@ -3,6 +3,7 @@
  * how much the faults have affected payers. The evidence pack has the same measures on a printable page.
  */
 import type { MeasuresView } from '../room/model.ts';
+import { getShownFigures } from '../room/reducer.ts';
 import { usePage } from './page-context.ts';
 import type { MeasureTexts } from './page-texts.ts';
 
@@ -12,7 +13,7 @@ const AVAILABILITY_STEPS = 10_000;
 export function ServiceMeasures() {
   const { view, texts, formatter } = usePage();
   // The view's field `books` holds the state of the ledger.
-  const ledger = view.closedSession?.books ?? view.books;
+  const ledger = getShownFigures(view).books;
   const heading = view.closedSession === null ? texts.measures.heading : texts.measures.closedHeading;
 
   return (
@@ -101,10 +102,19 @@ interface MeasureProps {
   readonly isBad: boolean;
 }
 
+/** A click on the label opens the definition, because a touch screen has no tooltips. */
 function Measure({ name, texts, value, note, isBad }: MeasureProps) {
+  const definitionId = `definition-${name}`;
   return (
     <div data-measure={name} title={texts.definition}>
-      <dt>{texts.label}</dt>
+      <dt>
+        <button type="button" class="term" popovertarget={definitionId}>
+          {texts.label}
+        </button>
+        <p id={definitionId} class="definition" popover="auto">
+          <strong>{texts.label}.</strong> {texts.definition}
+        </p>
+      </dt>
       <dd>
         <b class={isBad ? 'is-bad' : ''}>{value}</b>
         <small>{note}</small>

@@ -7,7 +7,7 @@
 import type { Command } from '../room/commands.ts';
 import type { LedgerView, ProcessState, SiteView } from '../room/model.ts';
 import { listActiveFaults } from '../room/reducer.ts';
-import { areNodesDisconnected, areSitesDisconnected } from '../room/situation.ts';
+import { areNodesDisconnected, areSitesDisconnected, listStalledSites } from '../room/situation.ts';
 import { CommandButton } from './command-button.tsx';
 import { computeNodeAppearances } from './node-appearance.ts';
 import type { NodeAppearance } from './node-appearance.ts';
@@ -51,10 +51,7 @@ export function SiteMap({ ledger }: { readonly ledger: LedgerView }) {
 function SiteCard({ site, money }: { readonly site: SiteView; readonly money: number | undefined }) {
   const { view, texts, formatter } = usePage();
   const siteTexts = texts.paymentsView;
-  const { books: ledger } = view;
-  // `books` is the state of the ledger. No site pays while the ledger is closed for an audit, so that is not a stall.
-  const isLedgerOpen = ledger !== null && !ledger.isClosed;
-  const isStalled = isLedgerOpen && !site.isPaying;
+  const isStalled = listStalledSites(view).includes(site.name);
   const isTakenOver = view.drill?.site === site.name && view.drill.stage !== 'lost';
   // A stalled site shows a warning in the first row of its list, so it has room for one payment less.
   const visiblePayments = isStalled ? site.recent.slice(1) : site.recent;

@@ -34,7 +34,6 @@ export function TableView() {
     texts.root,
     texts.peers,
     texts.keys,
-    texts.writes,
     texts.arrivals,
     texts.condition,
   ];
@@ -92,7 +91,7 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
         {status === null ? (
           NO_VALUE
         ) : (
-          <span class={`mode mode-${status.mode.toLowerCase()}`}>{status.mode}</span>
+          <span class={`mode mode-${status.mode.toLowerCase()}`}>{texts.modes[status.mode]}</span>
         )}
       </td>
       <td>
@@ -103,12 +102,6 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
       </td>
       <td>{status === null ? NO_VALUE : `${status.aliveP2p} / ${status.aliveHttp}`}</td>
       <td>{status === null ? NO_VALUE : formatter.formatCount(status.size)}</td>
-      <td>
-        {formatter.formatCount(node.writes.acknowledged)}
-        {node.writes.failed > 0 && (
-          <span class="is-bad"> ({formatter.formatCount(node.writes.failed)} ✗)</span>
-        )}
-      </td>
       <td>
         {formatter.formatCount(gossip)} / {formatter.formatCount(push)} / {formatter.formatCount(sync)}
       </td>

@@ -2,7 +2,7 @@
  * The caption of the guided tour on the demo's page. The tour is a fixed series of steps, most of which inject a fault.
  * The caption shows the progress of all steps. For the current step, it first shows the hypothesis and then the result.
  */
-import type { TourStep } from '../room/model.ts';
+import type { RoomView, TourStep, TourView } from '../room/model.ts';
 import { usePage } from './page-context.ts';
 
 /** The symbol for each state of a step. A step has no symbol until it has ended. */
@@ -16,13 +16,23 @@ const STATE_SYMBOLS: Readonly<Record<TourStep['state'], string>> = {
   skipped: '–',
 };
 
+/** Returns the tour that has a caption. A stopped tour has none, because its last step no longer describes the page. */
+export function findCaptionedTour({ tour }: RoomView): TourView | null {
+  const isStopped = tour?.steps.some(({ state }) => state === 'skipped') === true;
+  return isStopped ? null : tour;
+}
+
+/** Returns the step that has started last, or else the first step. */
+export function findCurrentStep({ steps }: TourView): TourStep | undefined {
+  return steps.findLast(({ state }) => state !== 'waiting') ?? steps[0];
+}
+
 export function TourCaption() {
   const { view, texts, formatter } = usePage();
-  const { tour } = view;
+  const tour = findCaptionedTour(view);
   if (tour === null) return null;
 
-  const lastStartedStep = tour.steps.findLast(({ state }) => state !== 'waiting' && state !== 'skipped');
-  const currentStep = lastStartedStep ?? tour.steps[0];
+  const currentStep = findCurrentStep(tour);
   if (currentStep === undefined) return null;
 
   // Each step has its own function for its texts, which takes the name of the node that the step affects, if any.
@@ -55,6 +65,9 @@ export function TourCaption() {
             {STATE_SYMBOLS[currentStep.state]} {texts.stepStates[currentStep.state]}
             {currentStep.detail !== null && ` · ${texts.describeStepDetail(currentStep.detail, formatter)}`}
           </span>
+          {hasTourEnded && (
+            <span class="tour-end">{texts.describeTourResult(passedCount, tour.steps.length)}</span>
+          )}
         </h2>
         <p>
           {currentStep.state === 'pass' ? (
@@ -66,7 +79,6 @@ export function TourCaption() {
           )}
         </p>
       </div>
-      {hasTourEnded && <p class="tour-end">{texts.describeTourResult(passedCount, tour.steps.length)}</p>}
     </div>
   );
 }

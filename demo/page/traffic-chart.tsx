@@ -1,11 +1,12 @@
 /**
  * The chart of payments on the demo's page. It shows settled payments per second as a line, late payments as bars, and
- * the duration of each fault as a band.
+ * the duration of each fault as a band. Like the measures beside it, the chart shows one ledger.
  *
  * A payment is late if it has had no outcome in time. The data counts a settled payment as an `acknowledged` write, and
  * a late payment as a `failed` write. All lengths are in pixels.
  */
 import type { FaultView, TrafficSecond } from '../room/model.ts';
+import { getShownFigures } from '../room/reducer.ts';
 import { usePage } from './page-context.ts';
 import { useSize } from './use-size.ts';
 
@@ -33,11 +34,15 @@ export function TrafficChart() {
   const [containerRef, size] = useSize({ width: 600, height: 120 });
   const { width, height } = size;
 
+  const { books: ledger, traffic } = getShownFigures(view);
+  const isAudited = view.closedSession !== null;
+  const title = isAudited ? texts.closedChartTitle : texts.chartTitle;
+
   // The current second is not drawn. It is incomplete, so the line would always end in a dip.
-  const currentSecond = Math.floor(view.cluster.now / 1000);
+  const currentSecond = traffic.at(-1)?.second ?? Math.floor(view.cluster.now / 1000);
   const windowEnd = currentSecond - 1;
   const windowStart = windowEnd - WINDOW_SECONDS;
-  const samples = view.traffic.filter(({ second }) => second > windowStart && second <= windowEnd);
+  const samples = traffic.filter(({ second }) => second > windowStart && second <= windowEnd);
   const samplesWithLatePayments = samples.filter((sample) => sample.failed > 0);
 
   const peakCounts = samples.map((sample) => Math.max(sample.acknowledged, sample.failed));
@@ -48,24 +53,27 @@ export function TrafficChart() {
   const toX: Scale = (second) => MARGIN.left + ((second - windowStart) / WINDOW_SECONDS) * plotWidth;
   const toY: Scale = (count) => height - MARGIN.bottom - (count / axisMaximum) * plotHeight;
 
-  const { acknowledged: settledCount, failed: lateCount } = view.cluster.writes;
+  const { settledCount = 0, lateCount = 0 } = ledger?.measures ?? {};
+  const formattedSettledCount = formatter.formatCount(settledCount);
   const formattedRate = formatter.formatRate(computeRecentRate(samples));
   const formattedLateCount = formatter.formatCount(lateCount);
 
   return (
-    <section class="panel traffic" aria-label={texts.chartTitle}>
+    <section class="panel traffic" aria-label={title}>
       <div class="panel-head">
-        <h2 class="panel-title">{texts.chartTitle}</h2>
+        <h2 class="panel-title">{title}</h2>
         <p class="figures">
-          <span class="figure">
-            <b>{formattedRate}</b>
-            <span>{texts.perSecond}</span>
-          </span>
-          <span class="figure">
-            <b>{formatter.formatCount(settledCount)}</b>
+          {!isAudited && (
+            <span class="figure">
+              <b>{formattedRate}</b>
+              <span>{texts.perSecond}</span>
+            </span>
+          )}
+          <span class="figure" data-measure="settled">
+            <b>{formattedSettledCount}</b>
             <span>{texts.settledPayments}</span>
           </span>
-          <span class={`figure${lateCount > 0 ? ' is-bad' : ''}`}>
+          <span class={`figure${lateCount > 0 ? ' is-bad' : ''}`} data-measure="late">
             <b>{formattedLateCount}</b>
             <span>{texts.latePayments}</span>
           </span>
@@ -76,7 +84,7 @@ export function TrafficChart() {
           width={width}
           height={height}
           role="img"
-          aria-label={texts.describeChart(formattedRate, formattedLateCount)}
+          aria-label={texts.describeChart(formattedSettledCount, formattedLateCount)}
         >
           <FaultBands
             faults={view.faults}
@@ -173,8 +181,9 @@ function computeRecentRate(samples: readonly TrafficSecond[]): number {
 function truncate(text: string, maxLength: number): string {
   if (text.length <= maxLength) return text;
 
-  const prefixLength = Math.max(1, maxLength - 1);
-  return `${text.slice(0, prefixLength)}…`;
+  // The text ends after a whole word.
+  const lastSpaceIndex = text.lastIndexOf(' ', maxLength - 1);
+  return lastSpaceIndex === -1 ? '' : `${text.slice(0, lastSpaceIndex)} …`;
 }
 
 /** Creates the SVG path of the line of settled payments. */

@@ -15,7 +15,7 @@ interface WriteFormProps {
 export function WriteForm({ nodeNames, close }: WriteFormProps) {
   const { texts, sendCommandAndWait, selectedNode } = usePage();
   const [node, setNode] = useState(selectedNode ?? nodeNames[0] ?? '');
-  const [key, setKey] = useState('greeting');
+  const [key, setKey] = useState(texts.exampleKey);
   const [value, setValue] = useState('');
 
   // The submit button has the same label as the button that opens this form, but without the ellipsis.
@@ -24,9 +24,12 @@ export function WriteForm({ nodeNames, close }: WriteFormProps) {
   const command: Command = { do: 'write', node, key, value };
   const { isRunning, isBlocked } = useCommandState(command);
 
+  // The browser's own check of required fields would complain in the browser's language, and not in the page's.
+  const isComplete = key !== '' && value !== '';
+
   const handleSubmit = (event: Event): void => {
     event.preventDefault();
-    void sendCommandAndWait(command).then(close);
+    void sendCommandAndWait(command).then((failure) => failure === null && close());
   };
 
   return (
@@ -42,7 +45,6 @@ export function WriteForm({ nodeNames, close }: WriteFormProps) {
       <label>
         {texts.key}
         <input
-          required
           maxLength={MAX_KEY_LENGTH}
           value={key}
           onInput={(event) => setKey(event.currentTarget.value)}
@@ -51,14 +53,18 @@ export function WriteForm({ nodeNames, close }: WriteFormProps) {
       <label>
         {texts.value}
         <input
-          required
           maxLength={MAX_VALUE_LENGTH}
           value={value}
           onInput={(event) => setValue(event.currentTarget.value)}
         />
       </label>
       <div class="button-row">
-        <button type="submit" class="button is-primary" aria-busy={isRunning} disabled={isBlocked}>
+        <button
+          type="submit"
+          class="button is-primary"
+          aria-busy={isRunning}
+          disabled={isBlocked || !isComplete}
+        >
           {submitLabel}
         </button>
         <button type="button" class="button is-quiet" onClick={close}>

@@ -24,7 +24,7 @@ export interface RoomView {
   readonly cluster: ClusterView;
   /** How the nodes are run. */
   readonly backend: 'processes' | 'containers';
-  /** The payment counts of each second, oldest first. There are at most `MAX_TRAFFIC_SECONDS` entries. */
+  /** The current ledger's payments in each second, oldest first. There are at most `MAX_TRAFFIC_SECONDS` entries. */
   readonly traffic: readonly TrafficSecond[];
   /** The active and healed faults, oldest first. */
   readonly faults: readonly FaultView[];
@@ -43,13 +43,16 @@ export interface RoomView {
   /** The drill of the current session, or null if no site has been lost. */
   readonly drill: DrillView | null;
   /**
-   * The last state of the session that was just audited, until something happens in the next session. The page shows
-   * these results meanwhile, because the faultless figures of a new ledger would seem to deny what visitors have seen.
+   * The final figures of the session that was just audited, until something happens in the next session. The page shows
+   * them meanwhile, because the faultless figures of a new ledger would seem to deny what visitors have seen.
    */
-  readonly closedSession: { readonly books: LedgerView; readonly drill: DrillView | null } | null;
+  readonly closedSession: SessionFigures | null;
   /** The latest conflict that a visitor has created, or null if there has been none. */
   readonly conflict: ConflictView | null;
 }
+
+/** All figures that the page shows about one ledger. */
+export type SessionFigures = Pick<RoomView, 'books' | 'traffic' | 'drill'>;
 
 /** The payments of one second. */
 export interface TrafficSecond {
@@ -85,8 +88,6 @@ export type FaultRequest =
 export interface FaultView {
   readonly id: number;
   readonly request: FaultRequest;
-  /** A technical description of the mechanism that causes the fault, such as `SIGKILL`. */
-  readonly means: string;
   /** The time at which the fault was injected. */
   readonly from: number;
   /** The time at which the fault was healed, or null while it is active. */
@@ -126,7 +127,9 @@ export type LogEntry =
   /** The operator has taken over a lost site. */
   | { readonly type: 'takeover'; readonly result: TakeoverResult }
   /** A session has ended, and its audit has reached this verdict. */
-  | { readonly type: 'audited'; readonly verdict: string }
+  | { readonly type: 'audited'; readonly verdict: AuditVerdict }
+  /** A session in which nobody did anything has ended because of its age. */
+  | { readonly type: 'renewed' }
   /** After a fault was healed, these nodes received this number of records that they had missed. */
   | { readonly type: 'reconciled'; readonly nodes: readonly string[]; readonly records: number }
   /** A node has reported concurrent writes to a key. `siblings` counts the values besides the winner. */
@@ -148,8 +151,10 @@ export type LogEntry =
       readonly step: TourStepName;
       readonly state: StepState;
     }
-  /** The demo's server has run into an error. */
+  /** The demo's server has run into an error. The detail has no translation, so only the terminal shows it. */
   | { readonly type: 'error'; readonly detail: string };
+
+export type AuditVerdict = 'pass' | 'fail' | 'inconclusive';
 
 export interface LogLine {
   readonly id: number;
@@ -202,10 +207,12 @@ export type StepDetail =
   | { readonly type: 'stalled' }
   /** A checker has found a violation. */
   | { readonly type: 'violation' }
-  /** The step has thrown an error with this message. */
-  | { readonly type: 'error'; readonly text: string };
+  /** The audit has found no violation, but cannot confirm every claim. */
+  | { readonly type: 'undecided' }
+  /** The step has thrown an error. */
+  | { readonly type: 'error' };
 
-interface TourView {
+export interface TourView {
   readonly running: boolean;
   readonly steps: readonly TourStep[];
 }
@@ -243,6 +250,9 @@ export interface MoneyView {
  * The measures of both sites together. gate/workloads/ledger/payment-measures.ts defines them. Shares are from 0 to 1.
  */
 export interface MeasuresView {
+  readonly settledCount: number;
+  /** The number of payments that have had no outcome in time, whether or not they have got one since. */
+  readonly lateCount: number;
   readonly availability: number;
   readonly availabilityTarget: number;
   readonly latency: { readonly p50Ms: number; readonly p95Ms: number; readonly p99Ms: number };
@@ -427,8 +437,12 @@ type RoomChange =
   | { readonly type: 'books'; readonly books: LedgerView }
   | { readonly type: 'zeca'; readonly zeca: SpendingView }
   | { readonly type: 'drill'; readonly drill: DrillView | null }
-  /** The audit of the closed session has listed the payments that its takeover has lost. */
-  | { readonly type: 'final-losses'; readonly losses: LossesView }
+  /** A payment at this node's site has been settled (`acknowledged`), or has become late (`failed`). */
+  | { readonly type: 'write'; readonly node: string; readonly outcome: 'acknowledged' | 'failed' }
+  /** A new ledger is about to start. */
+  | { readonly type: 'session-opening' }
+  /** The session's audit has ended. `losses` lists the payments that its takeover has lost, if it had one. */
+  | { readonly type: 'session-audited'; readonly verdict: AuditVerdict; readonly losses: LossesView }
   | { readonly type: 'conflict'; readonly conflict: ConflictView }
   /** Adds a line to the event log. */
   | { readonly type: 'fact'; readonly fact: LogEntry };

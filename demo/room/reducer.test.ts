@@ -6,6 +6,7 @@ import { computePairLinks } from './links.ts';
 import type { LedgerView, FaultView, RoomEvent, RoomView } from './model.ts';
 import {
   createEmptyRoomView,
+  getShownFigures,
   listActiveFaults,
   MAX_LOG_LINES,
   reduceRoom,
@@ -13,6 +14,7 @@ import {
 } from './reducer.ts';
 
 const [A, B, C] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [Digest, Digest, Digest];
+const NO_LOSSES = { lostCount: 0, lostAmount: 0, firstLostPayments: [] };
 
 describe('the control room', () => {
   it('puts nodes together that had one root lately, though they are never caught with the same one', () => {
@@ -122,6 +124,7 @@ describe('the control room', () => {
       { type: 'books', at: 1, books: createBooks('old', false) },
       { type: 'zeca', at: 2, zeca: { kind: 'far', amount: 1, attempts: [], isOver: true } },
       { type: 'books', at: 3, books: createBooks('old', true) },
+      { type: 'session-audited', at: 3, verdict: 'pass', losses: NO_LOSSES },
       { type: 'tour', at: 4, tour },
       { type: 'books', at: 5, books: createBooks('new', false) },
     ]);
@@ -129,6 +132,19 @@ describe('the control room', () => {
 
     const afterFault = reduceRoom(audited, { type: 'begun', at: 6, fault: fault(1) });
     expect(afterFault).toMatchObject({ closedSession: null, tour: null, zeca: null });
+  });
+
+  it('never mixes the payments of two ledgers in the chart', () => {
+    const audited = after(0, [
+      write(1000),
+      { type: 'session-audited', at: 2000, verdict: 'pass', losses: NO_LOSSES },
+      { type: 'session-opening', at: 2000 },
+      write(3000),
+    ]);
+    const afterFault = reduceRoom(audited, { type: 'begun', at: 3000, fault: fault(1) });
+
+    expect(getShownFigures(audited).traffic).toEqual([{ second: 1, acknowledged: 1, failed: 0 }]);
+    expect(getShownFigures(afterFault).traffic).toEqual([{ second: 3, acknowledged: 1, failed: 0 }]);
   });
 
   it("shows the audit's list of lost payments for an audited session", () => {
@@ -141,7 +157,7 @@ describe('the control room', () => {
       { type: 'books', at: 1, books: createBooks(false) },
       { type: 'drill', at: 2, drill: { site: 'north', how: 'destroyed', stage: 'taken-over', result } },
       { type: 'books', at: 3, books: createBooks(true) },
-      { type: 'final-losses', at: 4, losses },
+      { type: 'session-audited', at: 4, verdict: 'pass', losses },
     ]);
 
     expect(room.closedSession?.drill?.result).toEqual({ ...times, ...losses });
@@ -258,5 +274,5 @@ function write(at: number): RoomEvent {
 
 function fault(id: number): FaultView {
   const request = { kind: 'cut', nodes: ['n1'], everywhere: false, lung: 'p2p' } as const;
-  return { id, request, means: '', from: 1000, until: null, proven: null, dropped: 0 };
+  return { id, request, from: 1000, until: null, proven: null, dropped: 0 };
 }

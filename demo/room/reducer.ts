@@ -12,7 +12,7 @@ import type {
   FaultView,
   LogEntry,
   LogLine,
-  LossesView,
+  SessionFigures,
   RoomEvent,
   RoomView,
   TrafficSecond,
@@ -78,8 +78,10 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return updateLedger(room, event.books, event.at);
     case 'drill':
       return { ...room, drill: event.drill };
-    case 'final-losses':
-      return recordFinalLosses(room, event.losses);
+    case 'session-opening':
+      return { ...room, traffic: [] };
+    case 'session-audited':
+      return recordAudit(room, event);
     case 'zeca':
       return { ...clearOldResults(room), zeca: event.zeca };
     case 'conflict':
@@ -92,12 +94,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return addLogLine(baseRoom, event.at, event.fact);
     }
     case 'write':
-      // A payment has been acknowledged or has failed.
-      return {
-        ...room,
-        cluster: reduceClusterView(room.cluster, event),
-        traffic: updateTraffic(room.traffic, toEpochSeconds(event.at), event.outcome),
-      };
+      return { ...room, traffic: updateTraffic(room.traffic, toEpochSeconds(event.at), event.outcome) };
     case 'reach': {
       // A node's `reach` is `up` or `down`, depending on whether the demo's server can reach the node.
       const previousReach = room.cluster.nodes.find((node) => node.name === event.node)?.reach;
@@ -118,13 +115,15 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       if (!isNewEvent) return updatedRoom;
       return logNodeEvent(updatedRoom, event.node, event.at, nodeEvent);
     }
-    case 'clock':
-      // The event only reports that time has passed.
+    case 'clock': {
+      // The chart of a closed ledger ends with its last payment, and not with the idle time of the audit.
+      const isClosed = room.books?.isClosed === true;
       return logSyncChange({
         ...room,
         cluster: reduceClusterView(room.cluster, event),
-        traffic: updateTraffic(room.traffic, toEpochSeconds(event.at), null),
+        traffic: isClosed ? room.traffic : updateTraffic(room.traffic, toEpochSeconds(event.at), null),
       });
+    }
     case 'node':
     case 'status':
       return { ...room, cluster: reduceClusterView(room.cluster, event) };
@@ -136,6 +135,11 @@ export function listActiveFaults(room: RoomView): readonly FaultView[] {
   return room.faults.filter((fault) => fault.until === null);
 }
 
+/** Returns the figures of the ledger that the chart, the measures and the drill's result show. */
+export function getShownFigures(room: RoomView): SessionFigures {
+  return room.closedSession ?? room;
+}
+
 /** Removes the results of a finished tour and of an audited session, which must not be mistaken for what follows. */
 function clearOldResults(room: RoomView): RoomView {
   const tour = room.tour?.running === true ? room.tour : null;
@@ -143,14 +147,19 @@ function clearOldResults(room: RoomView): RoomView {
   return { ...room, tour, zeca, closedSession: null };
 }
 
-/** Replaces the closed session's first list of lost payments, so that the page agrees with the evidence pack. */
-function recordFinalLosses(room: RoomView, losses: LossesView): RoomView {
-  const { closedSession } = room;
-  if (closedSession === null || closedSession.drill === null || closedSession.drill.result === null)
-    return room;
+/**
+ * Keeps the final figures of the audited session. The audit's list of lost payments replaces the takeover's first list,
+ * so that the page agrees with the evidence pack.
+ */
+function recordAudit(
+  room: RoomView,
+  event: Extract<RoomEvent, { readonly type: 'session-audited' }>,
+): RoomView {
+  const { books, traffic, drill } = room;
+  const finalDrill = drill?.result ? { ...drill, result: { ...drill.result, ...event.losses } } : drill;
 
-  const drill = { ...closedSession.drill, result: { ...closedSession.drill.result, ...losses } };
-  return { ...room, closedSession: { ...closedSession, drill } };
+  const updatedRoom = { ...clearOldResults(room), closedSession: { books, traffic, drill: finalDrill } };
+  return addLogLine(updatedRoom, event.at, { type: 'audited', verdict: event.verdict });
 }
 
 /** Stores the result of a check of whether a fault has taken effect. */
@@ -180,9 +189,6 @@ function markFaultHealed(room: RoomView, faultId: number, healedAt: number): Roo
 function updateLedger(room: RoomView, ledger: LedgerView, time: number): RoomView {
   const previousSites = room.books?.sites ?? [];
   let updatedRoom: RoomView = { ...room, books: ledger };
-
-  const isClosing = ledger.isClosed && room.books?.isClosed === false;
-  if (isClosing) updatedRoom = { ...updatedRoom, closedSession: { books: ledger, drill: room.drill } };
 
   for (const [index, site] of ledger.sites.entries()) {
     const wasPaying = previousSites[index]?.isPaying ?? true;

@@ -14,8 +14,8 @@ export type Situation =
   | { readonly type: 'closed' }
   /** A site has been lost in the drill, and may have been taken over since. */
   | { readonly type: 'drill'; readonly drill: DrillView }
-  /** A site has not settled a payment for `pauseMs`. */
-  | { readonly type: 'down'; readonly site: string; readonly pauseMs: number }
+  /** None of these sites has settled a payment for `pauseMs`. */
+  | { readonly type: 'down'; readonly sites: readonly string[]; readonly pauseMs: number }
   /** The two sites cannot reach each other. */
   | { readonly type: 'split' }
   /** A node is being restarted. */
@@ -36,13 +36,13 @@ export function determineSituation(view: RoomView, ledger: LedgerView): Situatio
   const { sites } = ledger;
   if (ledger.isClosed) return { type: 'closed' };
 
-  // A destroyed site is stalled too, but the drill explains why.
+  // The drill explains why a destroyed site is stalled, but not why any other site is.
   const { drill } = view;
-  if (drill?.stage === 'lost') return { type: 'drill', drill };
-
-  const stalledSite = sites.find((site) => !site.isPaying);
-  if (stalledSite !== undefined)
-    return { type: 'down', site: stalledSite.name, pauseMs: stalledSite.pauseMs };
+  const stalledSites = listStalledSites(view);
+  if (stalledSites.some((name) => !isSiteDestroyed(drill, name))) {
+    const pausesMs = sites.filter(({ name }) => stalledSites.includes(name)).map(({ pauseMs }) => pauseMs);
+    return { type: 'down', sites: stalledSites, pauseMs: Math.min(...pausesMs) };
+  }
 
   if (drill !== null) return { type: 'drill', drill };
   if (areSitesDisconnected(view, ledger)) return { type: 'split' };
@@ -69,6 +69,14 @@ export function determineSituation(view: RoomView, ledger: LedgerView): Situatio
   return { type: isWaitingForOtherSite ? 'rejoining' : 'well' };
 }
 
+/** Lists the names of the sites that do not settle payments. A ledger that is closed for an audit has none. */
+export function listStalledSites({ books: ledger, drill }: RoomView): readonly string[] {
+  if (ledger === null || ledger.isClosed) return [];
+  return ledger.sites
+    .filter(({ name, isPaying }) => !isPaying || isSiteDestroyed(drill, name))
+    .map(({ name }) => name);
+}
+
 /** Returns whether the active faults cut both lungs between two nodes. */
 export function areNodesDisconnected(view: RoomView, firstNode: string, secondNode: string): boolean {
   const cutLungs = listActiveFaults(view).map((fault) => findCutLung(fault.request, firstNode, secondNode));
@@ -83,6 +91,10 @@ export function areSitesDisconnected(view: RoomView, ledger: LedgerView): boolea
   return firstSiteNodes.every((firstNode) =>
     secondSiteNodes.every((secondNode) => areNodesDisconnected(view, firstNode, secondNode)),
   );
+}
+
+function isSiteDestroyed(drill: DrillView | null, siteName: string): boolean {
+  return drill?.site === siteName && drill.stage === 'lost' && drill.how !== 'isolated';
 }
 
 /** Returns whether the node is disconnected from all other nodes. */

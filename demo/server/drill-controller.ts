@@ -95,25 +95,27 @@ export class DrillController {
     this.#update({ stage: 'returned', result: await this.#measureResult() });
   }
 
-  /** Takes over a site that is still lost. A destroyed site cannot restart, so call this before healing its faults. */
-  async completeTakeover(): Promise<void> {
-    if (this.#dependencies.getView().drill?.stage === 'lost') await this.takeOver();
-  }
-
   /** Performs the steps of the drill that are left. Healing the faults would otherwise reconnect a site unrecorded. */
   async complete(): Promise<void> {
-    await this.completeTakeover();
+    if (this.#dependencies.getView().drill?.stage === 'lost') await this.takeOver();
 
     const { drill } = this.#dependencies.getView();
     if (drill?.how === 'isolated' && drill.stage === 'taken-over') await this.returnSite();
   }
 
   /**
-   * Publishes the list that the session's audit has made. It can be shorter than the list right after the takeover,
-   * because the new site settles a lost payment that its payer repeats before the deadline.
+   * Summarises the latest list of the command `lost`. The audit's list can be shorter than the list right after the
+   * takeover, because the new site settles a lost payment that its payer repeats before the deadline.
    */
-  publishFinalLosses(): void {
-    this.#dependencies.applyEvent({ type: 'final-losses', at: Date.now(), losses: this.#summarizeLosses() });
+  summarizeLosses(): LossesView {
+    const { drill, drillResult } = this.#dependencies.payers;
+    const lostPayments = drillResult?.lostPayments ?? [];
+    const shownReceipts = drill?.lostReceipts.slice(0, MAX_SHOWN_LOST_PAYMENTS) ?? [];
+    return {
+      lostCount: lostPayments.length,
+      lostAmount: lostPayments.reduce((sum, { amount }) => sum + amount, 0),
+      firstLostPayments: shownReceipts.map(({ transfer }) => transfer),
+    };
   }
 
   async #measureResult(): Promise<TakeoverResult> {
@@ -129,19 +131,7 @@ export class DrillController {
 
     const drill = payers.drill ?? assert.fail('a takeover follows a loss');
     await drill.listLostPayments();
-    return { ...times, ...this.#summarizeLosses() };
-  }
-
-  /** Summarises the latest list of the command `lost`. */
-  #summarizeLosses(): LossesView {
-    const { drill, drillResult } = this.#dependencies.payers;
-    const lostPayments = drillResult?.lostPayments ?? [];
-    const shownReceipts = drill?.lostReceipts.slice(0, MAX_SHOWN_LOST_PAYMENTS) ?? [];
-    return {
-      lostCount: lostPayments.length,
-      lostAmount: lostPayments.reduce((sum, { amount }) => sum + amount, 0),
-      firstLostPayments: shownReceipts.map(({ transfer }) => transfer),
-    };
+    return { ...times, ...this.summarizeLosses() };
   }
 
   #hasLinkToOutside(siteNodes: readonly string[]): boolean {

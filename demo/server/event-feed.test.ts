@@ -76,11 +76,17 @@ describe('the feed of the control room', () => {
     expect(JSON.parse((await slow.messages()).at(-1)?.data ?? '')).toEqual(view());
   });
 
-  it('turns away more pages than it can serve, and takes one when another has left', () => {
-    const { feed } = room({ maxConnections: 1 });
+  it('lets a page beyond its limit poll, and keeps one connected when another has left', async () => {
+    const { feed, say } = room({ maxConnections: 1 });
     const first = new Page();
     expect(feed.connect(first, undefined)).toBe(true);
-    expect(feed.connect(new Page(), undefined)).toBe(false);
+    say('one');
+    const firstPoll = new Page();
+    expect(feed.connect(firstPoll, undefined)).toBe(false);
+    say('two');
+    const secondPoll = new Page();
+    feed.connect(secondPoll, await firstPoll.lastId());
+    expect([await firstPoll.details(), await secondPoll.details()]).toEqual([['one'], ['two']]);
     first.leave();
     expect(feed.connect(new Page(), undefined)).toBe(true);
   });

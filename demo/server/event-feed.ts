@@ -23,7 +23,7 @@ export interface EventFeedOptions {
   readonly maxMissedEvents?: number;
   /** How long events are collected before they are sent as one message. */
   readonly batchDelayMs?: number;
-  /** How many pages may be connected at the same time. */
+  /** How many pages may stay connected. Each further page gets one update, and polls for the next by reconnecting. */
   readonly maxConnections?: number;
 }
 
@@ -31,7 +31,8 @@ export interface EventFeedOptions {
 const DEFAULT_MAX_MISSED_EVENTS = 4096;
 /** This is three screen frames, which is too short to notice, but long enough to send a burst as one message. */
 const DEFAULT_BATCH_DELAY_MS = 50;
-const DEFAULT_MAX_CONNECTIONS = 32;
+/** A browser opens at most six connections to a server, for all its tabs together. Commands need the other three. */
+const DEFAULT_MAX_CONNECTIONS = 3;
 const FEED_ID_BYTES = 6;
 
 /** A connected page. */
@@ -86,24 +87,23 @@ export class EventFeed {
    * Starts to stream to a page.
    *
    * @param lastEventId The `Last-Event-ID` header of a page that reconnects.
-   * @returns False if the page is refused because too many pages are connected.
+   * @returns False if too many pages are connected. The page has then got one update, and its stream must be ended.
    */
   connect(connection: FeedConnection, lastEventId: string | undefined): boolean {
-    if (this.#subscribers.size >= this.#options.maxConnections) return false;
-
     const subscriber: Subscriber = {
       connection,
       lastEventNumber: this.#parseEventNumber(lastEventId),
       isWaitingForDrain: false,
     };
+    this.#sendUpdate(subscriber);
+    if (this.#subscribers.size >= this.#options.maxConnections) return false;
+
     this.#subscribers.add(subscriber);
     connection.on('close', () => this.#subscribers.delete(subscriber));
     connection.on('drain', () => {
       subscriber.isWaitingForDrain = false;
       this.#sendUpdate(subscriber);
     });
-
-    this.#sendUpdate(subscriber);
     return true;
   }
 

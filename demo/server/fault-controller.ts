@@ -22,8 +22,6 @@ import type { Session } from './session-runner.ts';
 
 /** Controls a fault that has been injected. Times are milliseconds since the epoch. */
 interface FaultHandle {
-  /** A technical description of how the fault is caused. */
-  readonly mechanism: string;
   readonly injectedAt: number;
   collectEvidence(): Promise<Evidence>;
   heal(): Promise<HealOutcome>;
@@ -175,12 +173,11 @@ export class FaultController {
         ? await this.#killLedgerProcess(request.process)
         : await this.#injectClusterFault(id, request);
 
-    // `means` describes how the fault is caused, and `from` and `until` are its start and end. `proven` stays null
-    // until the fault is verified, and `dropped` counts the traffic that it has blocked.
+    // `from` and `until` are the fault's start and end. `proven` stays null until the fault is verified, and `dropped`
+    // counts the traffic that it has blocked.
     const view: FaultView = {
       id,
       request,
-      means: handle.mechanism,
       from: handle.injectedAt,
       until: null,
       proven: null,
@@ -200,7 +197,7 @@ export class FaultController {
     const spec = toFaultSpec(request, this.#cluster);
     const unsupportedReason = this.#cluster.findUnsupportedReason(spec);
     if (unsupportedReason !== null) {
-      throw new RoomRefusal(unsupportedReason, `Esta falha não é possível aqui (${unsupportedReason}).`);
+      throw new RoomRefusal(unsupportedReason, 'Esta falha não é possível neste ambiente.');
     }
 
     // `at` and `holdMs` are placeholders. The fault is not planned in advance, and lasts until `heal` is called.
@@ -212,7 +209,6 @@ export class FaultController {
     }
 
     return {
-      mechanism: fault.mechanism,
       injectedAt: history.toEpochMs(fault.begunAt),
       collectEvidence: () => fault.collectEvidence(),
       heal: async () => {
@@ -239,7 +235,6 @@ export class FaultController {
     await payers.stopProcess(ledgerProcess, 'killed');
 
     return {
-      mechanism: 'SIGKILL',
       injectedAt: Date.now(),
       collectEvidence: async () => {
         const report = await ledgerProcess.fetchReport();

@@ -9,6 +9,7 @@ import { PORTUGUESE } from '../page/page-texts.pt.ts';
 import type { RoomEvent, TourStep } from '../room/model.ts';
 import { Room } from './room.ts';
 import type { RoomDependencies } from './room.ts';
+import { TERMINAL_TEXTS } from './terminal-texts.ts';
 import type { TourPace } from './tour.ts';
 
 export interface TourOutput {
@@ -38,7 +39,7 @@ export async function runHeadlessTour(
   const handleEvent = (event: RoomEvent): void => {
     // A `fact` is a line of the page's event log.
     if (event.type === 'fact' && event.fact.type === 'error') {
-      print(texts.describeLogEntry(event.fact, createNumberFormatter(language)));
+      print(TERMINAL_TEXTS[language].formatError(event.fact.detail));
     }
     if (event.type !== 'tour') return;
 

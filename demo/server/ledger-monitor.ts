@@ -64,6 +64,7 @@ export class LedgerMonitor {
   readonly #statisticsBySite = new Map<string, SiteStatistics>();
   /** The payments that have no outcome and are not late yet, keyed by their id. */
   readonly #pendingPayments = new Map<string, Payment>();
+  #lateCount = 0;
   #lastCheckedAt = -Infinity;
   #lastCheckResults: readonly CheckView[] = [];
   #lastMoney: MoneyView | null = null;
@@ -82,6 +83,14 @@ export class LedgerMonitor {
   /** Returns the number of payments that the site has settled in this session. */
   getSettledCount(siteName: string): number {
     return this.#statisticsBySite.get(siteName)?.settledCount ?? 0;
+  }
+
+  /**
+   * Returns the ledger's last view, with the figures that the payers' final payments have changed. The evidence pack
+   * computes its measures from the same history with the same meter.
+   */
+  finishView(lastView: LedgerView): LedgerView {
+    return { ...lastView, measures: this.#computeMeasures(), isClosed: true };
   }
 
   /**
@@ -139,12 +148,15 @@ export class LedgerMonitor {
     };
   }
 
-  #computeMeasures(now: number): MeasuresView | null {
+  /** @param now The default is the time of the latest operation. */
+  #computeMeasures(now?: number): MeasuresView | null {
     const { total } = this.#paymentMeter.measure(now);
     const { availability, latency, paymentCount } = total;
     if (availability === null || latency === null) return null;
 
     return {
+      settledCount: total.settledCount,
+      lateCount: this.#lateCount,
       availability: availability.fraction,
       availabilityTarget: AVAILABILITY_TARGET,
       latency,
@@ -163,7 +175,7 @@ export class LedgerMonitor {
       if (!isLate) continue;
 
       this.#pendingPayments.delete(payment.id);
-      // The page has no separate outcome for a late payment, and shows it as failed.
+      this.#lateCount += 1;
       this.#reportPayment(payment.id, 'failed');
     }
   }

@@ -146,10 +146,10 @@ describe('the tour', () => {
     expect(events.filter(({ type }) => type === 'begun')).toEqual([]);
   });
 
-  it('leaves no site destroyed when it is stopped before the takeover', async () => {
+  it('does not take a site over when it is stopped before the takeover', async () => {
     const { drillCalls, stop, play } = tourOn(standIns(), { takeOver: () => stop.abort() });
     await play();
-    expect(drillCalls).toEqual(['loseSite', 'completeTakeover']);
+    expect(drillCalls).toEqual(['loseSite']);
   });
 
   it('shows that it has ended when a fault cannot be lifted', async () => {
@@ -286,7 +286,6 @@ function tourOn(
     drill: {
       loseSite: async () => drillCalls.push('loseSite'),
       takeOver: async () => drillCalls.push('takeOver'),
-      completeTakeover: async () => drillCalls.push('completeTakeover'),
     },
     getActiveProcessName: () => 'north-1',
     runAudit: async () => ({ results: { verdict: 'pass', checks: [] } }),

@@ -10,7 +10,7 @@
  *   this header.
  * - `Sec-Fetch-Site` must not name another site, unless the user is following a link to the page.
  * - Every request that changes something must carry a token in a custom header. The server generates the token when it
- *   starts, and puts it into the page's HTML. A form cannot send the header, and a script of another site would need a
+ *   starts, and sends it in the event stream. A form cannot send the header, and a script of another site would need a
  *   CORS preflight request, which fails.
  */
 import { timingSafeEqual } from 'node:crypto';

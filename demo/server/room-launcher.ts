@@ -42,7 +42,10 @@ export async function serveControlRoom(
 
   // The feed and the room refer to each other, so TypeScript needs the explicit type.
   const feed: EventFeed = new EventFeed(() => room.view);
-  const room = new Room(dependencies, (event) => feed.append(event));
+  const room = new Room(dependencies, (event) => {
+    feed.append(event);
+    if (event.type === 'fact' && event.fact.type === 'error') print(texts.formatError(event.fact.detail));
+  });
   const token = randomBytes(TOKEN_BYTES).toString('base64url');
   const app = createRoomApp(
     { pageFiles, feed, handlers: room },

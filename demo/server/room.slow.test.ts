@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { splitNodesBySite, TOUR_STEPS, type SpendingView } from '../room/model.ts';
 import { listActiveFaults } from '../room/reducer.ts';
@@ -7,6 +8,7 @@ import { poll } from '../../chaos/core/util/poll.ts';
 import { attachFaultInjector, type InjectableCluster } from '../../gate/faults/injector.ts';
 import { openCluster } from '../../gate/cluster/open.ts';
 import { SPARE_ACCOUNT } from '../../gate/workloads/ledger/payers.ts';
+import { PaymentMeter } from '../../gate/workloads/ledger/payment-measures.ts';
 import { LATTICE } from '../../gate/plugin/target.ts';
 import { Room } from './room.ts';
 import { RoomRefusal } from './server.ts';
@@ -60,6 +62,36 @@ describe('the control room on real nodes', () => {
       expect(cluster.nodes.every(({ state }) => state === 'running')).toBe(true);
     },
     4 * BUDGET_MS,
+  );
+
+  it('counts the same settled payments in the caption, in the chart and in the pack', () => {
+    const settledCount = room.view.closedSession?.books?.measures?.settledCount;
+    const meter = new PaymentMeter();
+    const history = execFileSync('tar', ['-xzOf', room.evidencePackPath ?? '', 'history.jsonl'], {
+      encoding: 'utf8',
+      maxBuffer: Infinity,
+    });
+    for (const line of history.trim().split('\n')) meter.add(JSON.parse(line));
+
+    expect(room.view.tour?.steps.at(-1)?.detail).toEqual({ type: 'audited', transfers: settledCount });
+    expect(settledCount).toBe(meter.measure().total.settledCount);
+  });
+
+  it(
+    "keeps the tour's figures and pack when the next, unused session closes by itself",
+    async () => {
+      const { evidencePackPath } = room;
+      const { closedSession, tour } = room.view;
+      const unusedSession = Object.assign(sessions.current ?? {}, { openedAt: -Infinity });
+      await seen(
+        () => ![null, unusedSession].includes(sessions.current) && room.view.runningCommands.length === 0,
+      );
+      await room.execute({ do: 'audit' });
+
+      expect(room.evidencePackPath).toBe(evidencePackPath);
+      expect(room.view).toMatchObject({ closedSession, tour });
+    },
+    2 * BUDGET_MS,
   );
 
   it(

@@ -24,7 +24,7 @@ import {
   findRunningFaultCommand,
 } from '../room/command-conflicts.ts';
 import type { Command } from '../room/commands.ts';
-import type { ConflictView, LogEntry, RoomEvent, RoomView } from '../room/model.ts';
+import type { AuditVerdict, ConflictView, LogEntry, RoomEvent, RoomView } from '../room/model.ts';
 import { createEmptyRoomView, reduceRoom } from '../room/reducer.ts';
 import type { StatusSnapshot } from '../cluster-view.ts';
 import type { InjectableCluster } from '../../gate/faults/injector.ts';
@@ -123,8 +123,9 @@ export class Room implements RoomHandlers {
   #view: RoomView;
   /** The objects that belong to the latest session's ledger, or null until the first session has opened. */
   #ledger: SessionLedger | null = null;
-  /** Whether a fault has been injected, or the demo's payer has been used, since the last audit. */
-  #hasActivitySinceAudit = false;
+  /** Whether anybody has injected a fault into the session, used its payer, or asked for its audit. */
+  #isSessionUsed = false;
+  #evidencePackPath: string | null = null;
   #runningTour: RunningTour | null = null;
   /** Numbers the keys on which conflicts are created, so that each attempt uses a new key. */
   #lastConflictNumber = 0;
@@ -153,9 +154,9 @@ export class Room implements RoomHandlers {
     return this.#firstSessionOpened.promise;
   }
 
-  /** The path of the evidence pack of the last closed session, or null if no session has been closed yet. */
+  /** The path of the evidence pack of the last audit that the page has shown, or null before the first. */
   get evidencePackPath(): string | null {
-    return this.#sessions.lastResult?.evidencePackPath ?? null;
+    return this.#evidencePackPath;
   }
 
   get view(): RoomView {
@@ -183,7 +184,7 @@ export class Room implements RoomHandlers {
     this.#view = reduceRoom(this.#view, event);
     // The event `begun` reports a new fault, and the event `zeca` reports a payment of the demo's payer.
     const isFaultOrPayerActivity = event.type === 'begun' || event.type === 'zeca';
-    if (isFaultOrPayerActivity) this.#hasActivitySinceAudit = true;
+    if (isFaultOrPayerActivity) this.#isSessionUsed = true;
     this.#publish(event);
   };
 
@@ -232,7 +233,7 @@ export class Room implements RoomHandlers {
     await this.#showAsRunning(command, () => this.#dispatch(command));
   }
 
-  /** Lists the command in the view for as long as its work lasts. */
+  /** Lists the command in the view for as long as its work lasts, and logs its error. */
   async #showAsRunning(command: Command, work: () => Promise<unknown>): Promise<void> {
     const publish = (runningCommands: readonly Command[]): void =>
       this.applyEvent({ type: 'runningCommands', at: Date.now(), runningCommands });
@@ -240,6 +241,9 @@ export class Room implements RoomHandlers {
     publish([...this.#view.runningCommands, command]);
     try {
       await work();
+    } catch (error) {
+      if (!(error instanceof RoomRefusal)) this.#logError(error);
+      throw error;
     } finally {
       publish(this.#view.runningCommands.filter((running) => running !== command));
     }
@@ -282,8 +286,8 @@ export class Room implements RoomHandlers {
       case 'return-site':
         return this.#requireLedger().drill.returnSite();
       case 'audit':
-        // If nothing has happened since the last audit, its evidence pack already covers what the visitors have seen.
-        if (this.#hasActivitySinceAudit || this.evidencePackPath === null) await this.#runAudit();
+        // While the page shows an audited ledger, the visitor wants the evidence pack of that ledger.
+        if (this.#view.closedSession === null) await this.#runRequestedAudit();
         return;
       case 'tour':
         return this.#startTour();
@@ -308,6 +312,8 @@ export class Room implements RoomHandlers {
 
     // The monitor is created before the ledger starts, so that it sees the session's whole history.
     const onOpening = (runContext: RunContext): void => {
+      this.#isSessionUsed = false;
+      this.applyEvent({ type: 'session-opening', at: Date.now() });
       monitor = new LedgerMonitor(runContext, this.applyEvent);
     };
     const onOpened = (session: Session): void => {
@@ -324,7 +330,26 @@ export class Room implements RoomHandlers {
       this.#publishLedger();
       this.#firstSessionOpened.resolve();
     };
-    return this.#sessions.run({ onOpening, onOpened }, signal, this.#options.maxSessions);
+    const onClosed = (result: SessionResult): void => this.#publishAudit(result);
+    return this.#sessions.run({ onOpening, onOpened, onClosed }, signal, this.#options.maxSessions);
+  }
+
+  /**
+   * Makes the audited session the one whose figures the page shows, and whose evidence pack it offers. An unused
+   * session proves nothing, so it replaces the results of an earlier session only if it has a violation.
+   */
+  #publishAudit({ results, evidencePackPath }: SessionResult): void {
+    const verdict = toAuditVerdict(results.verdict);
+    if (!this.#isSessionUsed && verdict !== 'fail') {
+      this.#log({ type: 'renewed' });
+      return;
+    }
+
+    const { monitor, drill } = this.#ledger ?? assert.fail('an audited session has its books');
+    const lastBooks = this.#view.books ?? assert.fail('an audited session has published its books');
+    this.#evidencePackPath = evidencePackPath;
+    this.applyEvent({ type: 'books', at: Date.now(), books: monitor.finishView(lastBooks) });
+    this.applyEvent({ type: 'session-audited', at: Date.now(), verdict, losses: drill.summarizeLosses() });
   }
 
   /** Returns the open session, or throws a `RoomRefusal` between two sessions. */
@@ -338,11 +363,15 @@ export class Room implements RoomHandlers {
     return this.#ledger ?? assert.fail('an open session has its books');
   }
 
-  /** Heals all faults, closes the session, and logs the verdict of its audit. */
+  #runRequestedAudit(): Promise<SessionResult> {
+    this.#isSessionUsed = true;
+    return this.#runAudit();
+  }
+
+  /** Heals all faults, closes the session, and resolves with the result of its audit. */
   async #runAudit(): Promise<SessionResult> {
     // If the takeover fails, the audit still runs. It reports the failure, and a new ledger starts.
-    const drill = this.#ledger?.drill;
-    await drill?.complete().catch((error: unknown) => this.#logError(error));
+    await this.#ledger?.drill.complete().catch((error: unknown) => this.#logError(error));
 
     // `healAll` runs the callback before any new fault can be injected, so the session closes without faults. The
     // promise carries the result of `close` out of the callback.
@@ -352,10 +381,6 @@ export class Room implements RoomHandlers {
       sessionResult.resolve(this.#sessions.close());
     });
 
-    const { results } = await sessionResult.promise;
-    drill?.publishFinalLosses();
-    this.#hasActivitySinceAudit = false;
-    this.#log({ type: 'audited', verdict: results.verdict });
     return sessionResult.promise;
   }
 
@@ -393,9 +418,10 @@ export class Room implements RoomHandlers {
 
     for (let attempt = 0; attempt < MAX_CONFLICT_ATTEMPTS; attempt += 1) {
       this.#lastConflictNumber += 1;
-      const key = `notice/${this.#lastConflictNumber}`;
+      const key = `item/${this.#lastConflictNumber}`;
+      // The page shows the key and the values in either language, so each value is only the name of its writer.
       const writes = await Promise.all(
-        writers.map((node) => this.#writeClients.getClient(node).put(key, `as written on ${node.name}`)),
+        writers.map((node) => this.#writeClients.getClient(node).put(key, node.name)),
       );
       if (writes.some((write) => write.outcome !== 'ok')) continue;
 
@@ -462,9 +488,8 @@ export class Room implements RoomHandlers {
       throw new RoomRefusal('There is no conflict to settle.', 'Não há conflito a resolver.');
     }
 
-    const { outcome } = await this.#writeClients
-      .getClient(writer)
-      .put(conflict.key, `settled on ${writer.name}`);
+    const mergedValue = [conflict.winner, ...conflict.siblings].toSorted().join(' + ');
+    const { outcome } = await this.#writeClients.getClient(writer).put(conflict.key, mergedValue);
     if (outcome !== 'ok') {
       throw new RoomRefusal(
         `${writer.name} did not acknowledge the write. Try again.`,
@@ -548,7 +573,7 @@ export class Room implements RoomHandlers {
       // Each site of the ledger has a gateway, which sends payments to one process. This returns the first site's
       // process.
       getActiveProcessName: () => payers.gateways[0]?.preferredProcess.name ?? '',
-      runAudit: () => this.#runAudit(),
+      runAudit: () => this.#runRequestedAudit(),
       getView: () => this.#view,
       applyEvent: this.applyEvent,
     };
@@ -577,9 +602,8 @@ export class Room implements RoomHandlers {
 
       const isIdle = findRunningFaultCommand(this.#view) === undefined;
       if (this.#isSessionTooOld() && isIdle) {
-        void this.#showAsRunning({ do: 'audit' }, () => this.#runAudit()).catch((error: unknown) =>
-          this.#logError(error),
-        );
+        // `#showAsRunning` has logged the error.
+        void this.#showAsRunning({ do: 'audit' }, () => this.#runAudit()).catch(() => undefined);
       }
 
       await sleep(TICK_INTERVAL_MS, signal);
@@ -616,6 +640,10 @@ export class Room implements RoomHandlers {
   #listRunningNodes(): readonly LatticeNode[] {
     return this.#cluster.nodes.filter((node) => node.state === 'running');
   }
+}
+
+function toAuditVerdict(verdict: SessionResult['results']['verdict']): AuditVerdict {
+  return verdict === 'pass' || verdict === 'fail' ? verdict : 'inconclusive';
 }
 
 /** Returns a text that is equal for two entries exactly if they have the same winner and the same siblings. */

@@ -8,7 +8,7 @@ import type { RoomServer } from './server.ts';
 
 const TOKEN = 'the-token-of-this-start';
 const PAGE = new Map([
-  ['/index.html', { type: 'text/html', body: Buffer.from('<meta content="%AETHEL_ROOM_TOKEN%">') }],
+  ['/index.html', { type: 'text/html', body: Buffer.from('<p>page</p>') }],
   ['/assets/a-1.js', { type: 'text/javascript', body: Buffer.from('1') }],
 ]);
 
@@ -42,9 +42,9 @@ describe('the control room over HTTP', () => {
     await server.close();
   });
 
-  it('serves the page with the token of this start in it, under a policy that lets no foreign script in', async () => {
+  it('serves the page under a policy that lets no foreign script in', async () => {
     const answer = await ask('GET', '/');
-    expect(answer.body).toBe(`<meta content="${TOKEN}">`);
+    expect(answer.body).toBe('<p>page</p>');
     expect(answer.headers['content-security-policy']).toMatch(/default-src 'none'.*frame-ancestors 'none'/);
     expect(answer.headers['cache-control']).toBe('no-store');
     expect((await ask('GET', '/assets/a-1.js')).headers['cache-control']).toMatch(/immutable/);
@@ -106,7 +106,7 @@ describe('the control room over HTTP', () => {
     expect(done).toEqual([]);
   });
 
-  it('shows a foreign name neither the page with its token nor the events nor the evidence', async () => {
+  it('shows a foreign name neither the page nor the events with their token nor the evidence', async () => {
     for (const path of ['/', '/room/events', '/room/evidence']) {
       const answer = await ask('GET', path, { host: `evil.example:${server.port}` });
       expect(answer.status).toBe(403);

@@ -46,8 +46,8 @@ export class RoomRefusal extends Error {
   }
 }
 
-/** The text in the page's HTML that the server replaces with the token that commands must carry. */
-const TOKEN_PLACEHOLDER = '%AETHEL_ROOM_TOKEN%';
+/** How long a browser waits before it reconnects to an event stream that has ended. */
+const RECONNECT_DELAY_MS = 250;
 
 /**
  * Forbids inline scripts, inline styles and all resources from other origins. The page's script can still set styles.
@@ -77,14 +77,12 @@ export function createRoomApp(
     else sendProblem(response, 403, 'Refused', refusalReason);
   });
 
-  app.get('/room/events', (request, response) => streamEvents(request, response, feed));
+  app.get('/room/events', (request, response) => streamEvents(request, response, feed, guardOptions.token));
   app.post('/room/command', express.json({ limit: '64kb' }), (request: Request, response) =>
     handleCommand(request, response, handlers),
   );
   app.get('/room/evidence', (_request, response) => sendEvidence(response, handlers.evidencePackPath));
-  app.get(['/', '/{*path}'], (request, response) =>
-    sendPageFile(request, response, pageFiles, guardOptions.token),
-  );
+  app.get(['/', '/{*path}'], (request, response) => sendPageFile(request, response, pageFiles));
 
   app.use((_request, response) =>
     sendProblem(response, 405, 'Method not allowed', 'The demo has no route for this method and path.'),
@@ -146,16 +144,15 @@ function setSecurityHeaders(response: Response): void {
   });
 }
 
-function streamEvents(request: Request, response: Response, feed: EventFeed): void {
+function streamEvents(request: Request, response: Response, feed: EventFeed, token: string): void {
   response.writeHead(200, { 'Content-Type': 'text/event-stream' });
-  // This line makes the browser reconnect after 500 ms if the stream ends.
-  response.write('retry: 500\n\n');
+  // Each stream begins with the token, so a page that stays open during a restart of the demo gets the new token.
+  response.write(`retry: ${RECONNECT_DELAY_MS}\nevent: token\ndata: ${token}\n\n`);
 
   const header = request.headers['last-event-id'];
   const lastEventId = typeof header === 'string' ? header : undefined;
-  // The feed refuses the page if too many pages are connected.
-  const isAccepted = feed.connect(response, lastEventId);
-  if (!isAccepted) response.end();
+  const staysConnected = feed.connect(response, lastEventId);
+  if (!staysConnected) response.end();
 }
 
 async function handleCommand(request: Request, response: Response, handlers: RoomHandlers): Promise<void> {
@@ -190,7 +187,7 @@ function sendEvidence(response: Response, archivePath: string | null): void {
   else response.download(archivePath, path.basename(archivePath), { dotfiles: 'allow' });
 }
 
-function sendPageFile(request: Request, response: Response, files: PageFiles, token: string): void {
+function sendPageFile(request: Request, response: Response, files: PageFiles): void {
   const filePath = request.path === '/' ? '/index.html' : request.path;
   const file = files.get(filePath);
   if (file === undefined) {
@@ -201,9 +198,7 @@ function sendPageFile(request: Request, response: Response, files: PageFiles, to
   // The name of an asset contains a hash of its content, so browsers may cache the asset indefinitely.
   if (filePath.startsWith('/assets/')) response.set('Cache-Control', 'public, max-age=31536000, immutable');
 
-  const isIndexPage = filePath === '/index.html';
-  const body = isIndexPage ? file.body.toString('utf8').replace(TOKEN_PLACEHOLDER, token) : file.body;
-  response.type(file.type).send(body);
+  response.type(file.type).send(file.body);
 }
 
 function handleError(error: unknown, _request: Request, response: Response, next: NextFunction): void {

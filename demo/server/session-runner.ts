@@ -45,6 +45,8 @@ export interface SessionListeners {
   readonly onOpening: (runContext: RunContext) => void;
   /** Is called when the ledger is running and faults can be injected. */
   readonly onOpened: (session: Session) => void;
+  /** Is called when the session has been audited, and before the next session begins. */
+  readonly onClosed: (result: SessionResult) => void;
 }
 
 /**
@@ -71,8 +73,6 @@ const SCENARIO = defineScenario({
 export class SessionRunner {
   /** The open session, or null between two sessions. */
   current: Session | null = null;
-  /** The result of the last closed session, or null if no session has been closed yet. */
-  lastResult: SessionResult | null = null;
   readonly #cluster: RealCluster;
   readonly #nodeDeaths: EventTarget;
   /** Resolves when the current session must close. */
@@ -201,8 +201,9 @@ export class SessionRunner {
       out: evidencePackPath,
     });
 
-    this.lastResult = { results, evidencePackPath };
-    return this.lastResult;
+    const result = { results, evidencePackPath };
+    listeners.onClosed(result);
+    return result;
   }
 
   /**

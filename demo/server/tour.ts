@@ -30,7 +30,7 @@ import type { DemoPayer } from './demo-payer.ts';
 export interface TourDependencies {
   readonly ledgerMonitor: Pick<LedgerMonitor, 'getSettledCount' | 'startPauseMeasurement' | 'runCheckers'>;
   readonly payer: Pick<DemoPayer, 'isBusy' | 'spend'>;
-  readonly drill: Pick<DrillController, 'loseSite' | 'takeOver' | 'completeTakeover'>;
+  readonly drill: Pick<DrillController, 'loseSite' | 'takeOver'>;
   readonly faults: FaultController;
   /** Returns the name of the ledger process that currently handles the first site's payments. */
   readonly getActiveProcessName: () => string;
@@ -86,11 +86,11 @@ export class Tour {
   }
 
   /**
-   * Runs all steps. If the tour is stopped, the remaining steps are skipped. In both cases, a lost site is taken over,
-   * and all faults are healed.
+   * Runs all steps, and then heals all faults. If the tour is stopped, the remaining steps are skipped. A drill that has
+   * begun then stays as it is, because a takeover is the decision of a person.
    */
   async run(): Promise<void> {
-    const { applyEvent, ledgerMonitor, faults, drill } = this.#dependencies;
+    const { applyEvent, ledgerMonitor, faults, getView } = this.#dependencies;
     const signal = this.#signal;
     this.#publishProgress({ isRunning: true });
 
@@ -104,7 +104,8 @@ export class Tour {
       // This placeholder is never reported. `#runStep` replaces it, unless the tour is stopped and the step is skipped.
       let outcome = FAILED;
       if (!signal.aborted) this.#updateStep(stepName, { state: 'running' });
-      if (!signal.aborted) outcome = await this.#runStep(stepName).catch(toInconclusiveOutcome);
+      if (!signal.aborted)
+        outcome = await this.#runStep(stepName).catch((error: unknown) => this.#reportError(error));
       if (signal.aborted) {
         this.#updateStep(stepName, { state: 'skipped' });
         continue;
@@ -124,9 +125,7 @@ export class Tour {
     }
 
     try {
-      // After the audit, the ledger is closed, and has no lost site.
-      if (signal.aborted) await drill.completeTakeover();
-      await faults.healAll();
+      if (getView().drill === null) await faults.healAll();
     } finally {
       this.#publishProgress({ isRunning: false });
     }
@@ -282,15 +281,23 @@ export class Tour {
   }
 
   async #checkAudit(): Promise<StepOutcome> {
-    const { results } = await this.#dependencies.runAudit();
+    const { runAudit, getView } = this.#dependencies;
+    const { results } = await runAudit();
     if (results.verdict === 'fail') return FAILED_BY_VIOLATION;
-    // An error makes the step inconclusive, and the page shows the error's message.
-    if (results.verdict !== 'pass') throw new Error(results.reasons[0]);
+    if (results.verdict !== 'pass') {
+      this.#reportError(results.reasons.join('; '));
+      return { state: 'inconclusive', detail: { type: 'undecided' } };
+    }
 
-    // The checker `no-overdraft` also reports the number of settled payments.
-    const overdraftCheck = results.checks.find((check) => check.checker === 'no-overdraft');
-    const settledCount = overdraftCheck?.numbers?.['settled'] ?? 0;
+    const settledCount = getView().closedSession?.books?.measures?.settledCount ?? 0;
     return { state: 'pass', detail: { type: 'audited', transfers: settledCount } };
+  }
+
+  /** Logs an error, unless stopping the tour has caused it. Returns the outcome of a step that has thrown the error. */
+  #reportError(error: unknown): StepOutcome {
+    const fact = { type: 'error', detail: getErrorMessage(error) } as const;
+    if (!this.#signal.aborted) this.#dependencies.applyEvent({ type: 'fact', at: Date.now(), fact });
+    return { state: 'inconclusive', detail: { type: 'error' } };
   }
 
   /**
@@ -358,8 +365,4 @@ export class Tour {
       tour: { running: isRunning, steps: this.#steps },
     });
   }
-}
-
-function toInconclusiveOutcome(error: unknown): StepOutcome {
-  return { state: 'inconclusive', detail: { type: 'error', text: getErrorMessage(error) } };
 }

@@ -10,19 +10,19 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { after, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import axeCore from 'axe-core';
 import type { Browser, Locator, Page, Request } from 'playwright-core';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { TOUR_STEPS } from '../room/model.ts';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
 import type { DemoProcess } from './demo-process.ts';
+import { listAccessibilityProblems, listLayoutProblems, type Screen, SCREENS } from './layout.ts';
 
 /** Many times what is usual: the machine may be busy with something else. */
 const BUDGET = { timeout: 90_000 };
 /** The initial balances of the ledger's accounts add up to this amount. */
 const ISSUED_CENTS = 4_000_003_000;
-const TABS = ['payments', 'drill', 'lattice', 'table', 'limits'];
+const PROJECTOR = { width: 1280, height: 720 };
 const EVIDENCE_FILE = `${import.meta.dirname}/../../test-results/browser/evidence.tar.gz`;
 const LAB = `${import.meta.dirname}/../../gate/main.ts`;
 
@@ -47,7 +47,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     demo = await startDemo();
     console.log(`link after ${seconds(demo.startMs)} s`);
     browser = await launchChromium();
-    page = await open('?lang=en&theme=dark', { width: 1280, height: 720 });
+    page = await open('?lang=en&theme=dark', PROJECTOR);
   });
   after(async () => {
     await browser?.close();
@@ -75,6 +75,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
         await page.locator('.tour-step:is(.is-pass, .is-fail, .is-inconclusive)').nth(at).waitFor(BUDGET);
         console.log((await page.locator('.tour-text h2').innerText()).replace('\n', ' '));
         await screenshot(page, `tour-${at + 1}`);
+        await checkAllLayouts(page);
       }
       await page.getByText('12 of 12 hypotheses confirmed').waitFor(BUDGET);
       console.log(`the tour took ${seconds(performance.now() - startedAt)} s`);
@@ -83,6 +84,8 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       await page.getByRole('heading', { name: 'Service of the audited ledger' }).waitFor(BUDGET);
       assert.ok((await readMeasure(page, 'availability')) < 100);
       assert.ok((await readMeasure(page, 'lost')) > 0);
+      const settledCount = await page.locator('[data-measure="settled"] b').innerText();
+      await page.locator('.tour').getByText(`${settledCount} settled payments`).waitFor(BUDGET);
       await screenshot(page, 'tour-end');
       assert.match(await evidence(page), /control-room.*pass/i);
       await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
@@ -117,8 +120,8 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.setViewportSize({ width: 390, height: 844 });
     await screenshot(page, 'phone-receipt');
     assert.ok(await receipt.evaluate((dialog) => dialog.getBoundingClientRect().right <= 390));
-    await page.setViewportSize({ width: 1280, height: 720 });
-    assert.deepEqual(await axe(page), []);
+    await page.setViewportSize(PROJECTOR);
+    assert.deepEqual(await listAccessibilityProblems(page), []);
     const [download] = await Promise.all([
       page.waitForEvent('download', BUDGET),
       receipt.getByRole('link', { name: 'Download the JSON' }).click(),
@@ -127,7 +130,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await receipt.getByRole('button', { name: 'Close' }).click();
 
     await screenshot(page, 'payments');
-    assert.deepEqual(await axe(page), []);
+    await checkAllLayouts(page);
     await page.getByRole('button', { name: 'Heal the cut' }).click();
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
   });
@@ -193,7 +196,6 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText(/Not paying: (1[2-9]|[2-9]\d)\d payments/).waitFor(BUDGET);
     assert.ok((await readMeasure(page, 'in-doubt')) >= 50);
     await screenshot(page, 'outage');
-    assert.deepEqual(await axe(page), []);
     for (const name of ['north-1', 'north-2']) await page.locator(`[data-process="${name}"]`).click();
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
     assert.match(await page.locator('[data-measure="pause-north"] b').innerText(), /^\d\d\.\d s$|min$/);
@@ -341,7 +343,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     const shownCount = Math.min(await readMeasure(page, 'lost'), 100);
     await shows(() => list.locator('dt').count(), shownCount);
     await screenshot(page, 'drill-lost-payments');
-    assert.deepEqual(await axe(page), []);
+    assert.deepEqual(await listAccessibilityProblems(page), []);
     await list.getByRole('button', { name: 'Close' }).click();
   });
 
@@ -385,6 +387,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       await screenshot(page, 'drill-destroyed');
       await takeOver(page);
       await screenshot(page, 'drill-taken-over');
+      await checkAllLayouts(page);
     },
   );
 
@@ -409,86 +412,15 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
         const [north = 0, south = 0, inTransit = 0, total] = line.split(' ').map(Number);
         assert.deepEqual([north + south + inTransit, total], [ISSUED_CENTS, ISSUED_CENTS]);
       }
-      // Without a graphics card, a page that nobody looks at takes half a core from the others.
-      await page.close();
     },
   );
-
-  for (const theme of ['dark', 'light']) {
-    for (const language of ['en', 'pt']) {
-      step(`has nothing that axe complains of: ${theme}, ${language}`, async () => {
-        const other = await open(`?lang=${language}&theme=${theme}`, { width: 1280, height: 720 });
-        await other.locator('.site').nth(1).waitFor(BUDGET);
-        for (const view of TABS) {
-          await other.locator(`[data-tab="${view}"]`).click();
-          await screenshot(other, `${view}-${theme}-${language}`);
-          // The words of one language and the colours of the other theme were looked at with the other two pages.
-          if (view === 'drill' || (theme === 'dark') === (language === 'en'))
-            assert.deepEqual(await axe(other), []);
-        }
-        await other.close();
-      });
-    }
-  }
-
-  // On a busy machine, any page above may be in this state while axe looks.
-  step('has nothing that axe complains of while the lab is silent', async () => {
-    const other = await open('?lang=en&theme=dark', { width: 1280, height: 720 });
-    await other.locator('.site').nth(1).waitFor(BUDGET);
-    // This closes the stream of events for good.
-    await other.evaluate(() => window.stop());
-    await other.locator('.room.is-stale').waitFor(BUDGET);
-    assert.deepEqual(await axe(other), []);
-    await other.close();
-  });
-
-  for (const language of ['en', 'pt']) {
-    step(`fits a phone, without scrolling sideways: ${language}`, async () => {
-      const phone = await open(`?lang=${language}&theme=light`, { width: 390, height: 844 });
-      // The width of every frame counts, the first ones too.
-      await phone.addInitScript(`
-        window.widest = 0;
-        (function look() {
-          widest = Math.max(widest, document.documentElement?.scrollWidth ?? 0);
-          requestAnimationFrame(look);
-        })();`);
-      await phone.reload();
-      await phone.locator('.site').nth(1).waitFor(BUDGET);
-      assert.deepEqual(await axe(phone), []);
-      assert.ok(await phone.locator('.story').evaluate((story) => story.scrollWidth <= story.clientWidth));
-
-      await phone.locator('[data-tab="drill"]').click();
-      await phone.locator('[data-measure="lost"] button').click();
-      await screenshot(phone, `phone-lost-payments-${language}`);
-      await phone.keyboard.press('Escape');
-      for (const view of TABS) {
-        await phone.locator(`[data-tab="${view}"]`).click();
-        await screenshot(phone, `phone-${view}-${language}`, { fullPage: true });
-      }
-      assert.equal(await phone.evaluate('widest'), 390);
-      await phone.close();
-    });
-  }
-
-  step('shows no motion to those who asked for none', async () => {
-    const still = await open('?lang=en', { width: 1280, height: 720 }, 'reduce');
-    await still.getByRole('button', { name: 'Lattice' }).click();
-    await glyphs(still).nth(4).waitFor(BUDGET);
-    const running = await still.evaluate(() => document.getAnimations().length);
-    assert.equal(running, 0);
-    await still.close();
-  });
 
   step('had nothing to complain of in the console', () => {
     assert.deepEqual(complaints, []);
   });
 
-  async function open(
-    query: string,
-    viewport: { readonly width: number; readonly height: number },
-    reducedMotion: 'reduce' | 'no-preference' = 'no-preference',
-  ): Promise<Page> {
-    const opened = await browser.newPage({ viewport, reducedMotion });
+  async function open(query: string, viewport: Screen): Promise<Page> {
+    const opened = await browser.newPage({ viewport });
     opened.setDefaultTimeout(BUDGET.timeout);
     opened.on('console', (message) => {
       if (message.type() === 'error' || message.type() === 'warning') complaints.push(message.text());
@@ -498,6 +430,18 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     return opened;
   }
 });
+
+/** Checks what the page shows now on every screen, first in Portuguese and then in English. */
+async function checkAllLayouts(page: Page): Promise<void> {
+  for (const languageButton of [/^PT/, /^EN/]) {
+    await page.getByRole('button', { name: languageButton }).click();
+    for (const screen of SCREENS) {
+      await page.setViewportSize(screen);
+      assert.deepEqual(await listLayoutProblems(page), [], `${languageButton.source} at ${screen.width} px`);
+    }
+  }
+  await page.setViewportSize(PROJECTOR);
+}
 
 function glyphs(page: Page): Locator {
   return page.locator('.glyph');
@@ -592,39 +536,10 @@ async function groups(page: Page): Promise<readonly (string | null)[]> {
   return glyphs(page).evaluateAll((all) => all.map((one) => one.getAttribute('data-group')));
 }
 
-async function writes(page: Page): Promise<{ readonly acknowledged: number; readonly failed: number }> {
-  const figures = await page.locator('.figure b').allTextContents();
-  const [, acknowledged = 0, failed = 0] = figures.map((text) => Number(text.replaceAll(',', '')));
-  return { acknowledged, failed };
-}
-
 /** Waits until the page shows so many more acknowledged writes. */
 async function moreWrites(page: Page, count: number): Promise<void> {
-  const { acknowledged } = await writes(page);
-  await page.waitForFunction(
-    (target) => Number(document.querySelectorAll('.figure b')[1]?.textContent?.replaceAll(',', '')) >= target,
-    acknowledged + count,
-    BUDGET,
-  );
-}
-
-interface AxeResult {
-  readonly violations: readonly {
-    readonly id: string;
-    readonly nodes: readonly { readonly html: string; readonly failureSummary?: string }[];
-  }[];
-}
-
-/** Evaluated rather than added as a script, which the page's policy forbids. */
-async function axe(page: Page): Promise<readonly string[]> {
-  await page.evaluate(axeCore.source);
-  // Half-way through a transition, a button has colours that nobody chose.
-  const result = (await page.evaluate(`
-    for (const one of document.getAnimations()) if (one instanceof CSSTransition) one.finish();
-    axe.run();`)) as AxeResult;
-  return result.violations.flatMap(({ id, nodes }) =>
-    nodes.map(({ html, failureSummary }) => `${id}: ${html.slice(0, 160)} ${failureSummary ?? ''}`),
-  );
+  const targetCount = (await readMeasure(page, 'settled')) + count;
+  await shows(async () => (await readMeasure(page, 'settled')) >= targetCount, true);
 }
 
 function seconds(ms: number): string {

@@ -7,15 +7,12 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
-import { buildPage } from '../build.ts';
 import type { RoomEvent } from '../room/model.ts';
-import { createEmptyRoomView, reduceRoom } from '../room/reducer.ts';
-import { EventFeed } from '../server/event-feed.ts';
-import { listenOnFirstFreePort, createRoomApp } from '../server/server.ts';
-import type { RoomServer } from '../server/server.ts';
 import type { Browser } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { gapsBetweenFrames, tellFrames } from './frames.ts';
+import { createLedgerEvent } from './scenes.ts';
+import { createClusterEvents, StagedRoom } from './staged-room.ts';
 
 const NODES = 50;
 const EVENTS_PER_NODE = 20;
@@ -23,45 +20,32 @@ const WATCHED_MS = 10_000;
 const BUDGET = { timeout: 60_000 };
 
 describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
-  let server: RoomServer;
+  const room = new StagedRoom();
   let browser: Browser;
-  let view = createEmptyRoomView(Date.now(), 'processes');
-  const feed = new EventFeed(() => view);
-  const apply = (event: RoomEvent): void => {
-    view = reduceRoom(view, event);
-    feed.append(event);
-  };
   const names = Array.from({ length: NODES }, (_, index) => `node${index + 1}`);
   let sent = 0;
   let timer: NodeJS.Timeout;
 
   before(async () => {
-    const handlers = { execute: async () => undefined, evidencePackPath: null };
-    const pageFiles = await buildPage();
-    server = await listenOnFirstFreePort(
-      createRoomApp({ pageFiles, feed, handlers }, { token: 'token', allowedHosts: [] }),
-      '127.0.0.1',
-      [0],
-    );
-    for (const event of names.flatMap(introduction)) apply(event);
+    await room.start();
+    room.apply(...createClusterEvents(names, rootOf(0)));
     browser = await launchChromium();
     // As many as are due, however late the timer is.
     const startedAt = performance.now();
     timer = setInterval(() => {
       const due = ((performance.now() - startedAt) / 1000) * NODES * EVENTS_PER_NODE;
-      for (; sent < due; sent += 1) apply(happening(sent));
+      for (; sent < due; sent += 1) room.apply(happening(sent));
     }, 20);
   });
   after(async () => {
     clearInterval(timer);
     await browser?.close();
-    feed.close();
-    await server?.close();
+    await room.stop();
   });
 
   it('keeps up', async (test) => {
     const page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
-    await page.goto(`http://127.0.0.1:${server.port}/?lang=en&theme=dark`);
+    await page.goto(`${room.url}?lang=en&theme=dark`);
     await page.getByRole('button', { name: 'Lattice' }).click();
     await page
       .locator('.glyph')
@@ -70,20 +54,16 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
     const gaps = await gapsBetweenFrames(page, WATCHED_MS);
     test.diagnostic(`${sent} events sent; ${tellFrames(gaps)}`);
     await screenshot(page, 'fifty-nodes');
-    // What is acknowledged now is shown soon, although a thousand other things go on happening every second.
-    const target = view.cluster.writes.acknowledged;
-    await page.waitForFunction(
-      (count) => Number(document.querySelectorAll('.figure b')[1]?.textContent?.replaceAll(',', '')) >= count,
-      target,
-      { timeout: 10_000 },
-    );
+    // What is sent now is shown soon, although a thousand other things go on happening every second.
+    room.apply(createLedgerEvent({ settledCount: 777 }));
+    await page.locator('[data-measure="settled"]').getByText('777').waitFor({ timeout: 10_000 });
     assert.ok(gaps.length > 10);
     await page.close();
   });
 
   it('finds nodes by name in the graph and in the table', async () => {
     const page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
-    await page.goto(`http://127.0.0.1:${server.port}/?lang=en&theme=dark`);
+    await page.goto(`${room.url}?lang=en&theme=dark`);
     await page.getByRole('button', { name: 'Lattice' }).click();
     await page.getByRole('button', { name: `P2P ${NODES}` }).waitFor(BUDGET);
     await page.getByRole('searchbox', { name: 'Find a node' }).fill('node5');
@@ -96,24 +76,6 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
     await page.locator('.table-view').waitFor(BUDGET);
     assert.deepEqual(await page.locator('.table-view tbody th').allTextContents(), ['node5', 'node50']);
   });
-
-  function introduction(name: string): readonly RoomEvent[] {
-    const peers = names
-      .filter((other) => other !== name)
-      .map((other) => ({ peer_id: other, p2p: { state: 'alive' }, http: { state: 'alive' } }) as const);
-    const status = {
-      peer_id: name,
-      sync_mode: 'P2P',
-      forced_mode: null,
-      merkle_root: rootOf(0),
-      state_size: 0,
-      peers,
-    } as const;
-    return [
-      { type: 'node', at: Date.now(), node: name, url: 'http://127.0.0.1:1' },
-      { type: 'status', at: Date.now(), node: name, status },
-    ];
-  }
 
   /** A write somewhere, or a new root somewhere: what a busy cluster tells. */
   function happening(count: number): RoomEvent {
