@@ -148,9 +148,9 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   'This run tests the claims under these conditions: {faults}.':
     'Esta execução testa as afirmações nestas condições: {faults}.',
   'no fault is injected': 'nenhuma falha é injetada',
-  'the claim "{claim}" was violated: {detail}': 'a afirmação "{claim}" foi violada: {detail}',
-  'the claim "{claim}" could not be checked: {detail}':
-    'não foi possível verificar a afirmação "{claim}": {detail}',
+  'the claim "{claim}" {outcome}: {detail}': 'a afirmação "{claim}" {outcome}: {detail}',
+  'was violated': 'foi violada',
+  'could not be checked': 'não pôde ser verificada',
   '{count} of {all} submitted items {problem}. {advice}':
     '{count} de {all} itens enviados {problem}. {advice}',
   'took effect more than once': 'tiveram efeito mais de uma vez',
@@ -166,7 +166,9 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   'the command failed {count} of {all} times': 'o comando falhou {count} de {all} vezes',
   'requests overlapped in {count} rounds': 'as requisições se sobrepuseram em {count} rodadas',
   'every step finished in time': 'todas as etapas terminaram a tempo',
-  'no node exited unexpectedly': 'nenhum nó parou inesperadamente',
+  'no {subject} exited unexpectedly': 'nenhum {subject} parou inesperadamente',
+  'a {subject} exited unexpectedly': 'um {subject} parou inesperadamente',
+  node: 'nó',
   'a sweep injects faults only into traffic that it has recorded':
     'uma varredura só injeta falhas no tráfego que gravou',
   'a sweep also kills services that have no replica': 'uma varredura também derruba serviços sem réplica',
@@ -183,7 +185,8 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   '{node}: its processes are stopped': '{node}: seus processos estão suspensos',
   '{node}: its processes are gone': '{node}: seus processos terminaram',
   '{node} is running again': '{node} voltou a executar',
-  '{request} races with copies of itself': '{request} concorre com cópias de si mesma',
+  '{request} races with {other}': '{request} concorre com {other}',
+  'copies of itself': 'cópias de si mesma',
   'no request is copied any more': 'nenhuma requisição é mais copiada',
 
   // The faults that a sweep tries.

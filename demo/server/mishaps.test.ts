@@ -12,7 +12,12 @@ import { FaultController } from './fault-controller.ts';
 import { Room } from './room.ts';
 import type { RoomDependencies } from './room.ts';
 import { RoomRefusal } from './server.ts';
-import { NEMESIS_OPTIONS, type Session } from './session-runner.ts';
+import {
+  NEMESIS_OPTIONS,
+  type Session,
+  type SessionListeners,
+  type SessionResult,
+} from './session-runner.ts';
 import { Tour } from './tour.ts';
 import type { TourDependencies } from './tour.ts';
 import { waitUntil } from './wait-helpers.ts';
@@ -128,6 +133,35 @@ describe('the room', () => {
   });
 });
 
+describe('a session that closes by itself', () => {
+  it.each([
+    ['leaves the earlier figures and pack on the page if it was unused', 'inconclusive', 'pack-1'],
+    ['replaces them if it has a violation', 'fail', 'pack-2'],
+  ] as const)('%s', async (_, verdict, expectedPack) => {
+    const { modules, verdicts } = standIns();
+    const room = new Room(modules, () => undefined);
+    const ended = new AbortController();
+    const running = room.run(ended.signal);
+    await room.execute({ do: 'freeze', node: 'node1' });
+    verdicts.push('pass', verdict);
+    await room.execute({ do: 'audit' });
+    const { closedSession } = room.view;
+
+    Object.assign(modules.sessions.current ?? {}, { openedAt: -Infinity });
+    await waitUntil(() => verdicts.length === 0 && room.view.runningCommands.length === 0, {
+      everyMs: 5,
+      budgetMs: 20_000,
+    });
+    await room.execute({ do: 'audit' });
+    ended.abort();
+    await running;
+
+    expect(verdicts).toEqual([]);
+    expect(room.evidencePackPath).toBe(expectedPack);
+    expect(room.view.closedSession === closedSession).toBe(expectedPack === 'pack-1');
+  });
+});
+
 describe('a path between two nodes', () => {
   it('may change its lung at a third node, as long as that one runs', async () => {
     const { faults } = standIns();
@@ -146,10 +180,12 @@ describe('the tour', () => {
     expect(events.filter(({ type }) => type === 'begun')).toEqual([]);
   });
 
-  it('does not take a site over when it is stopped before the takeover', async () => {
-    const { drillCalls, stop, play } = tourOn(standIns(), { takeOver: () => stop.abort() });
+  it('leaves a lost site and its faults alone when it is stopped before the takeover', async () => {
+    const parts = standIns();
+    const { drillCalls, stop, play } = tourOn(parts, { takeOver: () => stop.abort() });
     await play();
     expect(drillCalls).toEqual(['loseSite']);
+    expect(parts.faults.activeFaults).toMatchObject([{ request: { kind: 'kill' } }]);
   });
 
   it('shows that it has ended when a fault cannot be lifted', async () => {
@@ -183,7 +219,7 @@ describe('the tour', () => {
 
 /**
  * Three nodes that never answer. A fault only sets their state. One whose kind is in `failing` cannot be injected, and
- * one whose kind is in `stuck` cannot be lifted.
+ * one whose kind is in `stuck` cannot be lifted. Each audit takes its verdict from `verdicts`.
  */
 function standIns() {
   const nodes = ['node1', 'node2', 'node3'].map((name) => ({
@@ -234,9 +270,24 @@ function standIns() {
     payers,
     openedAt: Infinity,
   } as unknown as Session;
-  const run: RoomDependencies['sessions']['run'] = async ({ onOpening, onOpened }) => {
-    onOpening(lab);
-    onOpened(current);
+  let listeners: SessionListeners;
+  const run = async (newListeners: SessionListeners): Promise<void> => {
+    listeners = newListeners;
+    listeners.onOpening(lab);
+    listeners.onOpened(current);
+  };
+  const verdicts: string[] = [];
+  let packCount = 0;
+  const close = async (): Promise<SessionResult> => {
+    packCount += 1;
+    const result = {
+      results: { verdict: verdicts.shift() },
+      evidencePackPath: `pack-${packCount}`,
+    } as SessionResult;
+    listeners.onClosed(result);
+    Object.assign(current, { openedAt: Infinity });
+    await run(listeners);
+    return result;
   };
   const events: RoomEvent[] = [];
   const faults = new FaultController(
@@ -249,9 +300,10 @@ function standIns() {
     stuck,
     failing,
     phases,
+    verdicts,
     events,
     faults,
-    modules: { cluster, sessions: { current, run } } as RoomDependencies,
+    modules: { cluster, sessions: { current, run, close } } as RoomDependencies,
   };
 }
 
@@ -284,11 +336,18 @@ function tourOn(
     },
     payer: { spend: () => undefined },
     drill: {
-      loseSite: async () => drillCalls.push('loseSite'),
+      loseSite: async () => {
+        drillCalls.push('loseSite');
+        view = { ...view, drill: { site: 'north', how: 'destroyed', stage: 'lost', result: null } };
+        await faults.inject({ kind: 'kill', node: 'node1' });
+      },
       takeOver: async () => drillCalls.push('takeOver'),
     },
     getActiveProcessName: () => 'north-1',
-    runAudit: async () => ({ results: { verdict: 'pass', checks: [] } }),
+    runAudit: async () => {
+      view = { ...view, drill: null };
+      return { results: { verdict: 'pass' } };
+    },
     faults,
     getView: () => view,
     applyEvent,
