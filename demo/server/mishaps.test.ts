@@ -303,7 +303,7 @@ function standIns() {
     verdicts,
     events,
     faults,
-    modules: { cluster, sessions: { current, run, close } } as RoomDependencies,
+    modules: { cluster, sessions: { current, run, close } } as unknown as RoomDependencies,
   };
 }
 

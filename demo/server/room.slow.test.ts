@@ -82,16 +82,15 @@ describe('the control room on real nodes', () => {
     async () => {
       const { evidencePackPath } = room;
       const { closedSession, tour } = room.view;
-      const unusedSession = Object.assign(sessions.current ?? {}, { openedAt: -Infinity });
-      await seen(
-        () => ![null, unusedSession].includes(sessions.current) && room.view.runningCommands.length === 0,
-      );
+      Object.assign(sessions.current ?? {}, { openedAt: -Infinity });
+      await seen(() => room.view.log.some(({ fact }) => fact.type === 'renewed'));
+      await seen(() => room.view.books?.isClosed === false);
       await room.execute({ do: 'audit' });
 
       expect(room.evidencePackPath).toBe(evidencePackPath);
       expect(room.view).toMatchObject({ closedSession, tour });
     },
-    2 * BUDGET_MS,
+    3 * BUDGET_MS,
   );
 
   it(

@@ -86,8 +86,8 @@ export class Tour {
   }
 
   /**
-   * Runs all steps, and then heals all faults. If the tour is stopped, the remaining steps are skipped. A drill that has
-   * begun then stays as it is, because a takeover is the decision of a person.
+   * Runs all steps, and then heals all faults. If the tour is stopped, the remaining steps are skipped. A drill that
+   * has begun then stays as it is, because a takeover is the decision of a person.
    */
   async run(): Promise<void> {
     const { applyEvent, ledgerMonitor, faults, getView } = this.#dependencies;

@@ -35,8 +35,10 @@ const SCENES = [
   },
 ];
 /** Names, units, technical terms, and words that both languages happen to spell alike. */
-const WORDS_OF_BOTH_LANGUAGES =
-  /^(aethel|lattice|node|zeca|aurora|benedito|http|pix|min|item|total|sites?|gossip|push|sync|offline|token|gateway|data|decide|for|terminal|a+)$/;
+const WORDS_OF_BOTH_LANGUAGES = new Set(
+  `aethel lattice node zeca aurora benedito http pix min item total site sites gossip push sync offline token gateway
+  data decide for terminal aaaaaaaa aaaaaaaaaaaa`.split(/\s+/),
+);
 
 describe('the page of the control room', { skip: NO_CHROMIUM }, () => {
   const room = new StagedRoom();
@@ -110,11 +112,7 @@ describe('the page of the control room', { skip: NO_CHROMIUM }, () => {
       }
     }
 
-    const sharedWords = [...words.pt.intersection(words.en)];
-    assert.deepEqual(
-      sharedWords.filter((word) => !WORDS_OF_BOTH_LANGUAGES.test(word)),
-      [],
-    );
+    assert.deepEqual([...words.pt.intersection(words.en).difference(WORDS_OF_BOTH_LANGUAGES)], []);
   });
 
   for (const [theme, language, screen, sceneNames] of [

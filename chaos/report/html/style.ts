@@ -115,7 +115,8 @@ line.budget{stroke:var(--bad);stroke-dasharray:5 4}text.budget{text-anchor:end;f
 .legend i{display:inline-block;width:14px;height:10px;border-radius:2px;margin-right:6px;background:var(--c)}
 .legend .k-band{background:var(--band);border:1px dashed var(--bandline)}
 details summary{cursor:pointer;font-weight:600;padding:6px 0}
-.facts{display:grid;grid-template-columns:fit-content(40%) 1fr;gap:4px 18px;font-size:14px;margin:0}ul+.facts{margin:12px 0 4px}
+.facts{display:grid;grid-template-columns:fit-content(40%) 1fr;gap:4px 18px;font-size:14px;margin:0}
+ul+.facts{margin:12px 0 4px}
 .facts dt{color:var(--soft);overflow-wrap:anywhere}
 .facts dd{margin:0;overflow-wrap:anywhere}
 footer{font-size:13px;color:var(--soft)}
@@ -128,8 +129,8 @@ td{padding-right:8px}.tag{white-space:normal}
 :is(.cards,.claims) tbody td:first-child{flex-basis:100%;font-weight:600}.gate td:first-child a{white-space:normal}
 .cell-label{display:block;font-weight:400;font-size:11.5px;color:var(--soft)}}
 @media print{:root{color-scheme:light;--ink:#000;--soft:#444;--faint:#666;--line:#ccc;--ground:#fff;--card:#fff;
---on-dark-state:#fff;--green:#187a62;--amber:#d9922b;--red:#c0392b;--grey:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;
---bad:#b3261e;--unsure:#9a6700}
+--green:#187a62;--amber:#d9922b;--red:#c0392b;--grey:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;
+--bad:#b3261e;--unsure:#9a6700;--on-dark-state:#fff}
 @page{size:A4 landscape;margin:12mm}*{print-color-adjust:exact;-webkit-print-color-adjust:exact}
 main{max-width:none;padding:0}.languages,nav{display:none}section,.verdict,.figures div,.chart{break-inside:avoid}
 h2,h3,.note{break-after:avoid}svg{max-height:150mm}

@@ -171,7 +171,8 @@ function renderCheckRow(
     <td>${renderTranslated(claim, translations)}</td>
     <td><span class="tag ${CSS_CLASS_BY_VERDICT[verdict]}">${CHECK_RESULT_LABELS[verdict]}</span></td>
     <td>
-      ${renderTranslated(detail, translations)}${renderStatistics(numbers)}${violations.length === 0 ? null : violationList}
+      ${renderTranslated(detail, translations)}${renderStatistics(numbers)}
+      ${violations.length === 0 ? null : violationList}
     </td>
   </tr>`;
 }
