@@ -49,10 +49,10 @@ describe('a conflict whose writes spread slowly', () => {
   });
 
   it('is tried again when one write replaced the other', async () => {
-    written.push({ key: 'notice/1', value: 'later', node: '', at: now, replaces: written });
+    written.push({ key: 'item/1', value: 'later', node: '', at: now, replaces: written });
     const room = new Room(modules, () => undefined);
     await room.execute({ do: 'conflict' });
-    expect(room.view.conflict).toMatchObject({ key: 'notice/2', agreeing: NAMES });
+    expect(room.view.conflict).toMatchObject({ key: 'item/2', agreeing: NAMES });
   });
 
   it('can be settled as soon as it is shown', async () => {

@@ -16,7 +16,10 @@ export const SCREENS: readonly Screen[] = [PHONE, { width: 1024, height: 680 }, 
  * the header, the story, the measures and the buttons for faults must be visible without any scrolling.
  */
 export function listLayoutProblems(page: Page): Promise<readonly string[]> {
-  return page.evaluate((phoneWidth) => {
+  return page.evaluate(async (phoneWidth) => {
+    // The graph and the chart learn of a new size in one frame, and are drawn again by the next.
+    for (let frame = 0; frame < 2; frame += 1) await new Promise(requestAnimationFrame);
+
     const isPhone = innerWidth <= phoneWidth;
     const describe = (element: Element): string =>
       `${element.localName}.${element.className} "${element.textContent.slice(0, 40)}"`;
