@@ -407,7 +407,12 @@ class SweepCommand {
       repeated: finding.cause?.repeated ?? { failed: 0, of: 0 },
       foundAtMs: finding.foundAtMs,
     }));
-    return { verdict: summary.verdict, findings, lines: writeSweepReports(summary, directory), directory };
+    return {
+      verdict: summary.verdict,
+      findings,
+      lines: writeSweepReports(summary, directory, this.#options.resumeArguments),
+      directory,
+    };
   }
 
   get #acceptedPoints(): readonly string[] {
