@@ -213,7 +213,7 @@ interface LinkStep {
    */
   readonly failover?: true;
   /**
-   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it.
+   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it, or right after a one-way message that `request` names.
    */
   readonly lose?: 'request' | 'response' | 'half-response' | 'connection';
   /**
@@ -466,7 +466,7 @@ interface StartUpStep {
    */
   readonly bytes?: number;
   /**
-   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it.
+   * The request, the response or the second half of the response is lost, and the connection is closed. With `connection`, the response arrives, and the connection is closed right after it, or right after a one-way message that `request` names.
    */
   readonly lose?: 'request' | 'response' | 'half-response' | 'connection';
   /**
