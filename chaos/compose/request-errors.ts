@@ -43,8 +43,10 @@ const REQUEST_ERROR = new RegExp(
 );
 
 /** Matches the words with which a test gives up waiting for work in the background. */
-const MISSED_DEADLINE =
-  /(?:\b(?:not|never|no|still)|n't) .*\b(?:in time\b|(?:within|after|in) \d[\d.]* ?(?:m?s|sec|second|min|minute|attempt|trie)s?\b)|gave up waiting|condition never satisfied/i;
+const MISSED_DEADLINES = [
+  /(?:\b(?:not|never|no|still)|n't) .*\b(?:within|after|in) \d[\d.]* ?(?:m?s|sec|second|min|minute|attempt|trie)s?\b/i,
+  /(?:\b(?:not|never|no)|n't) .*\bin time\b|gave up waiting|condition never satisfied/i,
+];
 
 /** In `stored after the request timed out`, the error is only a circumstance. */
 const SUBORDINATE_CLAUSE = /\b(?:after|when|while|since|following)\b/i;
@@ -55,7 +57,7 @@ export function mentionsRequestError(text: string): boolean {
 }
 
 export function reportsMissedDeadline(text: string): boolean {
-  return MISSED_DEADLINE.test(text) && !COMPLAINT.test(text);
+  return MISSED_DEADLINES.some((pattern) => pattern.test(text)) && !COMPLAINT.test(text);
 }
 
 /** Returns whether the text is the error of a request, and not a complaint that merely mentions one. */

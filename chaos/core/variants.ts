@@ -77,7 +77,7 @@ export type PointKind = (typeof POINT_KINDS)[number];
  * - `may-time-out`: A slow response to the message is worth waiting for. The message is a write, a call to another
  *   party, or the most frequent read on its link.
  * - `main-call`: The message is a mail, or one of the first few types of HTTP request on its link.
- * - `delivery`: The message comes from a broker that delivers it again if the connection closes before its acknowledgement.
+ * - `delivery`: A broker delivers the message again if the connection closes before its acknowledgement.
  * - `outside`: The message is a call to another party than a database: HTTP, an encrypted message, or any to a mock.
  * - `polling`: The service keeps sending the same message, whatever the workload does.
  * - `distinct`: No two such messages were equal, so that an equal one is a retry.

@@ -59,8 +59,8 @@ export const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
     rank: 4,
     point: 'message',
     needs: 'delivery',
-    // The broker delivers the message again as soon as the connection has closed.
-    fields: { lose: 'connection' },
+    // The broker delivers the message again once the connection has closed. Reports tell this from `close` by `first`.
+    fields: { lose: 'connection', first: 1 },
     description: 'the message is delivered again while it is being handled',
     contrast: 'lose',
   },

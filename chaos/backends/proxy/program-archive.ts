@@ -28,7 +28,7 @@ const SOURCE_PATTERNS = [
 const PARSER_PACKAGES = ['@ioredis/commands', 'bson', 'hpack.js', 'http-parser-js', 'pg-protocol'];
 const UNNEEDED_FILE_PATTERN = /\.(test|d)\.[jt]s$|^(node_modules|test|bin|tools)\//;
 
-/** Prints the files that its arguments name, without their types. In the lab's process, Node.js would print a warning. */
+/** Prints the files that its arguments name, without their types. In the lab's process, that would cause a warning. */
 const STRIPPING_SCRIPT = `console.log(JSON.stringify(process.argv.slice(1).map(
   (file) => require('node:module').stripTypeScriptTypes(fs.readFileSync(file, 'utf8')))))`;
 const MAX_SOURCE_BYTES = 16_000_000;

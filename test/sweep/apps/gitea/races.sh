@@ -4,13 +4,15 @@
 source "$(dirname "$0")/../reproduction.sh"
 
 readonly API=http://127.0.0.1:3000/api/v1 ISSUES=/repos/example/items/issues
-readonly HEADERS=(-H 'authorization: token 0123456789abcdef0123456789abcdef01234567' -H 'content-type: application/json')
+readonly TOKEN=0123456789abcdef0123456789abcdef01234567
+readonly HEADERS=(-H "authorization: token $TOKEN" -H 'content-type: application/json')
 
 send_request() { run_curl "$1" "${HEADERS[@]}" "$API$ISSUES"; }
 # Takes the method, the path and the body.
 send() { run_curl 30 "${HEADERS[@]}" -X "$1" "$API$2" --data "$3"; }
 send_twice() {
-  run_curl 30 --parallel --parallel-immediate "${HEADERS[@]}" -X "$1" "$API$2" "$API$2" --data "$3" >/dev/null 2>&1 || true
+  run_curl 30 --parallel --parallel-immediate "${HEADERS[@]}" -X "$1" "$API$2" "$API$2" --data "$3" \
+    >/dev/null 2>&1 || true
 }
 create_issue() { send POST "$ISSUES" '{"title":"race"}' | grep -o '"number":[0-9]*' | cut -d: -f2; }
 
