@@ -85,9 +85,10 @@ function readPackages(
     const manifestText = readFileSync(path.join(directory, 'package.json'), 'utf8');
     const { dependencies = {} } = JSON.parse(manifestText) as { readonly dependencies?: object };
     return [
-      ...listFiles(directory, ['**/*.{js,mjs,json}']).map(
-        (file): TarEntry => [`${packageDestination}/${file}`, readFileSync(path.join(directory, file))],
-      ),
+      ...listFiles(directory, ['**/*.{js,mjs,json}']).map((file): TarEntry => [
+        `${packageDestination}/${file}`,
+        readFileSync(path.join(directory, file)),
+      ]),
       ...readPackages(Object.keys(dependencies), directory, packageDestination, [...ancestors, name]),
     ];
   });
