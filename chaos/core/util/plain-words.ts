@@ -45,7 +45,7 @@ const GENERAL_WORDS = `
   generate geocode gift goal grant graph group guest handle handshake health healthcheck healthz heartbeat help
   history hit hold home hook host hotel hour hub icon id idempotency identity image import in inbox incident
   increment index ingest init input inspect install instance integration intent internal introspect inventory
-  invitation invite invoice issue item job join journal jwks keep key kind known kv label language last launch lead
+  invitation invite invoice issue item job join journal jwks keep key kind known kv label language last late launch lead
   leader lease leave ledger lesson level library license like limit line link live livez load loan locale location
   lock log lookup lost machine mailer maintenance manage manifest map mark market match me media meeting member
   membership menu merchant merge message meta metadata meter method metric migrate migration mismatch mock model
