@@ -29,10 +29,10 @@ const SETTING_WORDS = `
 const GENERAL_WORDS = `
   about accept access account acquire action activate active activity add address adjust admin agent aggregate alert
   alias alive allocate amount analytics and announce answer api app application apply appointment approval approve
-  archive article assert assertion asset assign attachment attempt auction audit authenticate author authorization
-  authorize availability available avatar back backend backup badge balance ban bank banner base basket batch bid
-  bill blob block blog board body book bookmark bot box branch brand broadcast broker browse bucket budget build
-  bundle buy by cache calculate calendar call callback campaign cancel capture card carrier cart case cash catalog
+  archive article assert assertion asset assign assignee attachment attempt auction audit authenticate author
+  authorization authorize availability available avatar back backend backup badge balance ban bank banner base basket
+  batch bid bill blob block blog board body book bookmark bot box branch brand broadcast broker browse bucket budget
+  build bundle buy by cache calculate calendar call callback campaign cancel capture card carrier cart case cash catalog
   catalogue category certificate change charge chart chat check checkout choice chunk city claim class clean clear
   click clock code collect collection comment company compare complete compute config configuration confirm
   connection consent contact container content context contract control conversation convert count counter country
@@ -48,9 +48,9 @@ const GENERAL_WORDS = `
   invitation invite invoice issue item job join journal jwks keep key kind known kv label language last late launch lead
   leader lease leave ledger lesson level library license like limit line link live livez load loan locale location
   lock log lookup lost machine mailer maintenance manage manifest map mark market match me media meeting member
-  membership menu merchant merge message meta metadata meter method metric migrate migration mismatch mock model
-  module monitor month move name namespace network new news newsletter next note notification number oauth object of
-  offer offset ok old open openid operation option order org organization origin out outbox output overview owner
+  membership menu merchant merge message meta metadata meter method metric migrate migration milestone mismatch mock
+  model module monitor month move name namespace network new news newsletter next note notification number oauth object
+  of offer offset ok old open openid operation option order org organization origin out outbox output overview owner
   package page panel parcel parse part partition partner password path pause pay payer payment payout peer pending
   permission person photo pick pipeline place plan platform play player plugin point policy poll pool port portal
   position preference presence preview price print priority probe process product profile progress project promotion
