@@ -9,6 +9,7 @@ import type { ListedVariant, StepFields, SweepVariant } from '../../core/variant
 import { UsageError } from '../../core/util/usage-error.ts';
 import { createTrial, getMainStep, getTrialKey } from '../trial.ts';
 import type { Trial, TrialStep } from '../trial.ts';
+import { ACKNOWLEDGEMENT_NAME } from './message-types.ts';
 import type { FaultPoint } from './points.ts';
 
 /** What the steps of a trial must allow for. */
@@ -56,23 +57,31 @@ export class SweepVariants {
     }));
   }
 
-  /** Returns the trials in which a worker waits for one of its responses, while its message is delivered again. */
+  /**
+   * Returns the trials in which a worker waits for one of its responses, while its message is delivered again. A worker
+   * may drop a message whose connection has closed at once. Celery does, but acknowledges it when the work begins.
+   */
   createOverlapTrials(points: readonly FaultPoint[]): readonly Trial[] {
-    const deliveries = points.filter(({ traits }) => traits.includes('delivery'));
-    return deliveries.flatMap((delivery) =>
+    const createTrials = (start: FaultPoint, variant: string, suffix: string): readonly Trial[] =>
       points
-        .filter(({ aim, victim }) => aim['from'] === delivery.aim['from'] && victim !== delivery.victim)
+        .filter(({ aim, victim }) => aim['from'] === start.aim['from'] && victim !== start.victim)
         .filter(({ traits }) => traits.includes('may-time-out'))
-        .map((point): Trial => {
-          const heldPoint = { ...point, name: `${point.name} (first delivery)` };
-          return {
-            steps: [
-              { point: delivery, variant: 'redeliver' },
-              { point: heldPoint, variant: 'slow', start: { on: 'request' } },
-            ],
-          };
-        }),
-    );
+        .map((point) => ({
+          steps: [
+            { point: start, variant },
+            {
+              point: { ...point, name: `${point.name} (${suffix})` },
+              variant: 'slow',
+              start: { on: 'request' },
+            },
+          ],
+        }));
+
+    return points.flatMap((point) => {
+      if (point.traits.includes('delivery')) return createTrials(point, 'redeliver', 'first delivery');
+      const isAcknowledgement = point.kind === 'message' && point.aim['request'] === ACKNOWLEDGEMENT_NAME;
+      return isAcknowledgement ? createTrials(point, 'lose', 'lost ack') : [];
+    });
   }
 
   /**

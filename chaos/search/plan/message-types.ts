@@ -104,7 +104,7 @@ const ERRORS_FOR_READS = new Set<ServerError>(['cancelled', 'loading', 'too-many
 
 const COMMIT_NAMES = new Set(['COMMIT', 'EXEC', 'tx.commit']);
 /** The tags of deliveries recur on each channel, which makes their acknowledgements look like polls. */
-const ACKNOWLEDGEMENT_NAME = 'basic.ack';
+export const ACKNOWLEDGEMENT_NAME = 'basic.ack';
 /** A message must have been sent this often before it counts as a poll. */
 const MIN_POLL_COUNT = 3;
 const FORMERLY_UNPARSED_PATTERN = /^(SMTP|AMQP|MongoDB)/;

@@ -110,11 +110,13 @@ it("holds each of a worker's awaited responses while its message is delivered ag
       createPoints(link, 1, ['may-time-out']),
     ),
     ...createPoints('worker → db', 1, ['polling']),
+    { ...createMessagePoint('ack'), victim: 'queue', aim: { from: 'worker', request: 'basic.ack' } },
   ];
 
   const { executedKeys } = (await sweepModel(SOUND, { state: createSweepState(points) })).projects;
 
-  expect(executedKeys.filter((key) => key.includes(' + '))).toEqual([
+  expect(executedKeys.filter((key) => key.includes(' + ')).toSorted()).toEqual([
+    'lose ack + slow worker → db: may-time-out 0 (lost ack)',
     'redeliver worker → queue: delivery 0 + slow worker → db: may-time-out 0 (first delivery)',
   ]);
 });
