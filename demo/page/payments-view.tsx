@@ -138,8 +138,8 @@ function CheckerResults({ ledger }: { readonly ledger: LedgerView }) {
     <div class="checks">
       <h2 class={`panel-title${hasFailedCheck ? ' is-bad' : ''}`}>{texts.paymentsView.checksHeading}</h2>
       <ul>
-        {ledger.checks.map(({ name, verdict }) => (
-          <li key={name} data-verdict={verdict}>
+        {ledger.checks.map(({ name, verdict, violation }) => (
+          <li key={name} data-verdict={verdict} title={violation}>
             <span class={VERDICT_CLASSES[verdict]}>{verdict === 'fail' ? '✗' : '✓'}</span>{' '}
             {texts.paymentsView.checks[name] ?? name}
           </li>

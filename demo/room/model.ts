@@ -299,6 +299,8 @@ export interface CheckView {
   readonly name: string;
   /** `unknown` means that the checker has found no violation, but has not seen enough of the session to pass it. */
   readonly verdict: 'pass' | 'fail' | 'unknown';
+  /** The checker's own words for its first violation. */
+  readonly violation?: string | undefined;
 }
 
 /**

@@ -113,7 +113,11 @@ export class LedgerMonitor {
   /** Evaluates the checkers on the history so far. Most verdicts are `unknown` until the session is closed. */
   runCheckers(): readonly CheckView[] {
     const findings = this.#checkers.evaluate();
-    const results = findings.map((finding) => ({ name: finding.checker, verdict: finding.verdict }));
+    const results = findings.map(({ checker, verdict, violations }) => ({
+      name: checker,
+      verdict,
+      violation: violations[0]?.what,
+    }));
     this.#lastCheckedAt = this.#runContext.history.now();
     this.#lastCheckResults = results;
     return results;

@@ -20,7 +20,9 @@ import {
 } from 'aethel-chaos/plugin';
 import type { WorkloadClients, Death, RunContext, Run, Target } from 'aethel-chaos/plugin';
 import type { RealCluster } from '../../gate/cluster/open.ts';
+import { ScenarioSettings } from '../../gate/model/settings.ts';
 import { startCpuSampling } from '../../gate/run/cpu-sampler.ts';
+import { Pacer } from '../../gate/run/pacer.ts';
 import { LEDGER_CHECKERS } from '../../gate/workloads/ledger/checkers.ts';
 import { formatReceiptLines } from '../../gate/workloads/ledger/gateway.ts';
 import { Payers } from '../../gate/workloads/ledger/payers.ts';
@@ -136,10 +138,14 @@ export class SessionRunner {
 
     const openLedgerWorkload = (runContext: RunContext): WorkloadClients => {
       const stopCpuSampling = startCpuSampling(runContext, cluster, () => payers?.ledger.processes ?? []);
+      // The browser shares the machine. At a fixed rate, the payers could overload it until a site seems to stall.
+      const pacer = new Pacer(ScenarioSettings.parse({}).clients);
+      runContext.history.addListener((op) => pacer.add(op));
       listeners.onOpening(runContext);
       return {
         start: async () => {
-          payers = await Payers.start(runContext, { slowdown: computePayerSlowdown(cluster.nodes.length) });
+          const slowdown = computePayerSlowdown(cluster.nodes.length);
+          payers = await Payers.start(runContext, { slowdown, pacer });
         },
         // After a complete run, the payers wind down in the normal way. After an early end, they only read the state
         // that they can still reach.

@@ -203,7 +203,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     assert.ok((await readMeasure(page, 'expired')) > 0);
     assert.ok((await readMeasure(page, 'refused')) > 0);
     assert.ok((await readMeasure(page, 'availability')) < 99.9);
-    assert.equal(await page.locator('.checks [data-verdict="fail"]').count(), 0);
+    assert.deepEqual(await listViolations(page), []);
   });
 
   step('has a button that works for each other fault and setting', async () => {
@@ -477,8 +477,14 @@ async function takeOver(page: Page, { expectsLosses = true } = {}): Promise<void
   await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
   assert.ok((await readMeasure(page, 'recovery')) > 0);
   assert.equal((await readMeasure(page, 'lost')) > 0, expectsLosses);
-  assert.deepEqual(await page.locator('.checks [data-verdict="fail"]').allInnerTexts(), []);
+  assert.deepEqual(await listViolations(page), []);
   console.log((await page.locator('.drill-figures').innerText()).replaceAll('\n', ' · '));
+}
+
+function listViolations(page: Page): Promise<readonly (string | null)[]> {
+  return page
+    .locator('.checks [data-verdict="fail"]')
+    .evaluateAll((checks) => checks.map((check) => check.getAttribute('title')));
 }
 
 async function readMeasure(page: Page, name: string): Promise<number> {

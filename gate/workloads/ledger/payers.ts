@@ -43,10 +43,10 @@ import { SiteLossDrill } from './site-loss-drill.ts';
 export interface PayersOptions {
   /** The path of the ledger's main module. The default is ledger/main.ts of this repository. */
   readonly program?: string | undefined;
-  /** The factor by which the intervals of the clients are lengthened. The default is 1. */
-  readonly slowdown?: number;
-  /** Slows the payments down further while the machine is saturated. By default, their rate is fixed. */
-  readonly pacer?: Pick<Pacer, 'slowdown'>;
+  /** The factor by which the intervals of the clients are lengthened. */
+  readonly slowdown: number;
+  /** Slows the payments down further while the machine is saturated. */
+  readonly pacer: Pick<Pacer, 'slowdown'>;
 }
 
 /** The accounts of the honest payers, which have so much money that they never run out. */
@@ -158,8 +158,7 @@ export class Payers {
    *
    * @throws NodeStartError if the ledger does not start, or LimitExceededError if it does not settle payments in time.
    */
-  static async start(lab: RunContext, options: PayersOptions = {}): Promise<Payers> {
-    const { program, slowdown = 1, pacer = { slowdown } } = options;
+  static async start(lab: RunContext, { program, slowdown, pacer }: PayersOptions): Promise<Payers> {
     const { history, signal } = lab;
     const cluster = lab.cluster as LatticeCluster;
 
