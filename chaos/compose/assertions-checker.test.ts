@@ -1,36 +1,57 @@
 import { CheckerSet } from '../core/checker.ts';
 import { LAB_EVENTS } from '../core/history/events.ts';
-import { History } from '../core/history/history.ts';
 import { COMMAND_CALL_NAME } from '../workloads/custom/history.ts';
 import { EFFECT_EVENTS } from '../workloads/effects/history.ts';
 import type { RequestCourse } from '../workloads/effects/history.ts';
 import { assertionsChecker } from './assertions-checker.ts';
+import type { FailedCommandOutput } from './assertions-checker.ts';
 import type { FailureKind } from './error-kind.ts';
+import { findLongestDeadlineMs } from './request-errors.ts';
 
-type Work = 'delayed' | 'delayed in another run' | 'unfinished';
+const CALL = { process: 0, f: COMMAND_CALL_NAME, node: 'api' };
+/** The command runs from 1 s to 30 s. */
+const DELAYS = {
+  'a little': { startedAt: 2_000, lastEffectAt: 5_000 },
+  'by 10 s': { startedAt: 2_000, lastEffectAt: 12_000 },
+  'beyond the run': { startedAt: 2_000, lastEffectAt: 31_000 },
+  'in another run': { startedAt: 31_000, lastEffectAt: 50_000 },
+};
 
-it.each<[FailureKind, readonly Work[], string]>([
-  ['late', ['delayed'], 'pass'],
-  ['late', [], 'unknown'],
-  ['late', ['delayed in another run'], 'unknown'],
-  ['late', ['delayed', 'unfinished'], 'unknown'],
-  ['undecided', ['delayed'], 'unknown'],
-  ['assertion', ['delayed'], 'fail'],
-])('judges a failure of the kind %s, beside the work %j, as %s', (failure, works, verdict) => {
-  const checkers = new CheckerSet([assertionsChecker], []);
-  const history = new History(null);
-  history.addListener((op) => checkers.add(op));
-  history.add(LAB_EVENTS.mark.createOp('steady'));
-  const { invokedAt, complete } = history.invoke({ f: COMMAND_CALL_NAME, value: null });
-  const endedAt = complete('info', { failure }, 'not shipped within 10 s');
+it.each<[FailureKind, string, readonly (keyof typeof DELAYS | 'for ever')[], string]>([
+  ['late', 'within 10 s', ['by 10 s'], 'pass'],
+  ['late', 'after 9500ms', ['by 10 s'], 'pass'],
+  ['late', 'in time', ['beyond the run'], 'pass'],
+  ['late', 'in time', ['by 10 s'], 'unknown'],
+  ['late', 'after 20 attempts', ['by 10 s'], 'unknown'],
+  ['late', 'within 1 minute', ['by 10 s'], 'unknown'],
+  ['late', 'within 1 s\nno mail within 20 s', ['by 10 s'], 'unknown'],
+  ['late', 'within 10 s', ['a little'], 'unknown'],
+  ['late', 'within 10 s', [], 'unknown'],
+  ['late', 'within 10 s', ['in another run'], 'unknown'],
+  ['late', 'within 10 s', ['by 10 s', 'for ever'], 'unknown'],
+  ['undecided', 'within 10 s', ['by 10 s'], 'unknown'],
+  ['assertion', 'within 10 s', ['by 10 s'], 'fail'],
+])(
+  'judges a failure of the kind %s, %j, beside work that is delayed %j, as %s',
+  (failure, text, delays, verdict) => {
+    const error = `not shipped ${text}`;
+    const value: FailedCommandOutput = { failure, deadlineMs: findLongestDeadlineMs(error.split('\n')) };
+    const checkers = new CheckerSet([assertionsChecker], []);
+    checkers.add({ ...LAB_EVENTS.mark.createOp('steady'), time: 0 });
+    checkers.add({ ...CALL, type: 'invoke', value: null, time: 1_000 });
+    checkers.add({ ...CALL, type: 'info', value, error, time: 30_000 });
 
-  for (const work of works) {
-    if (work === 'unfinished') history.add(EFFECT_EVENTS.deviation.createOp(createUnfinished(invokedAt)));
-    else history.add(EFFECT_EVENTS.delays.createOp([work === 'delayed' ? invokedAt : endedAt + 1]));
-  }
+    for (const delay of delays) {
+      const op =
+        delay === 'for ever'
+          ? EFFECT_EVENTS.deviation.createOp(createUnfinished(2_000))
+          : EFFECT_EVENTS.delays.createOp([DELAYS[delay]]);
+      checkers.add({ ...op, time: 60_000 });
+    }
 
-  expect(checkers.evaluate()[0]?.verdict).toBe(verdict);
-});
+    expect(checkers.evaluate()[0]?.verdict).toBe(verdict);
+  },
+);
 
 /** Creates a request whose mail the lab has not seen, which is only a warning. */
 function createUnfinished(startedAt: number): RequestCourse {

@@ -11,18 +11,23 @@ import { LAB_EVENTS } from '../core/history/events.ts';
 import { COMMAND_CALL_NAME } from '../workloads/custom/history.ts';
 import { findUnavoidableRepetition, findUnfinishedRequest } from '../workloads/effects/checkers.ts';
 import { EFFECT_EVENTS } from '../workloads/effects/history.ts';
+import type { DelayedRequest } from '../workloads/effects/history.ts';
 import { COMMAND_FAILURE_KINDS } from './error-kind.ts';
 import type { FailureKind } from './error-kind.ts';
 
 /** The output that the history records for a failed command. A command that the lab has aborted has none. */
-const FailedCommandOutput = z.object({ failure: z.enum(COMMAND_FAILURE_KINDS) });
+const FailedCommandOutput = z.object({
+  failure: z.enum(COMMAND_FAILURE_KINDS),
+  /** For how long a test that has given up has waited. Null if it does not say so. */
+  deadlineMs: z.number().nullable().optional(),
+});
 export type FailedCommandOutput = z.infer<typeof FailedCommandOutput>;
 
 /** When those requests of the command began whose effects may explain a failed test. */
 interface RequestTimes {
   /** No design could have kept them from sending a mail twice. */
   readonly repeated: number[];
-  readonly delayed: number[];
+  readonly delayed: DelayedRequest[];
   readonly unfinished: number[];
 }
 
@@ -55,14 +60,17 @@ export const assertionsChecker: Checker = {
   },
 };
 
-/** A test that has given up waiting is excused only if the lab has seen the work arrive later. */
+/** A test that has given up waiting is excused only if the lab has seen work arrive after the test's deadline. */
 function judgeFailure(call: Call, { repeated, delayed, unfinished }: RequestTimes): FailureKind {
   const isDuringCall = (time: number): boolean => call.invokedAt <= time && time <= call.endedAt;
   if (repeated.some(isDuringCall)) return 'expected';
 
-  const kind = FailedCommandOutput.safeParse(call.output).data?.failure ?? 'expected';
+  const { failure: kind = 'expected', deadlineMs } = FailedCommandOutput.safeParse(call.output).data ?? {};
   if (kind !== 'late') return kind;
-  return delayed.some(isDuringCall) && !unfinished.some(isDuringCall) ? 'expected' : 'undecided';
+
+  const hasMissedDeadline = ({ startedAt, lastEffectAt }: DelayedRequest): boolean =>
+    isDuringCall(startedAt) && lastEffectAt >= Math.min(call.endedAt, startedAt + (deadlineMs ?? Infinity));
+  return delayed.some(hasMissedDeadline) && !unfinished.some(isDuringCall) ? 'expected' : 'undecided';
 }
 
 function evaluateCalls(calls: readonly Call[], requestTimes: RequestTimes): Finding {

@@ -14,6 +14,7 @@ import type { FailurePatterns } from './command-failure.ts';
 import { createSourceReader } from './failing-statement.ts';
 import type { SourceReader } from './failing-statement.ts';
 import { watchJunitReport } from './junit-report.ts';
+import { findLongestDeadlineMs } from './request-errors.ts';
 import { runShellCommand } from './shell-command.ts';
 import { UsualOutput } from './usual-output.ts';
 
@@ -86,6 +87,11 @@ async function runCommand(
   if (kind !== 'assertion' && signal.aborted) kind = 'expected';
 
   const value: FailedCommandOutput = { failure: kind };
+  if (kind === 'late')
+    value.deadlineMs = findLongestDeadlineMs([
+      ...output.split('\n'),
+      ...reportedTests.flatMap(({ lines }) => lines),
+    ]);
   // The outcome is `info`, because a failed command may still have changed the system.
   return { outcome: 'info', value, error: quote === exitText ? quote : `${exitText}: ${quote}` };
 }

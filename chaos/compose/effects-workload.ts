@@ -16,12 +16,12 @@ import { DEFAULT_SETTLE_LIMIT_MS } from '../workloads/custom/clients.ts';
 import { COMMAND_CALL_NAME } from '../workloads/custom/history.ts';
 import { attributeEffects, toSafeName } from '../workloads/effects/attribution.ts';
 import { EFFECT_CHECKS, TIMEOUTS_CLAIM } from '../workloads/effects/checkers.ts';
-import { isDelayed, listCourses } from '../workloads/effects/courses.ts';
+import { listCourses, listDelayedRequests } from '../workloads/effects/courses.ts';
 import { EFFECT_CLAIMS, listDeviations, REPAIRABLE_CLAIMS } from '../workloads/effects/deviations.ts';
 import type { Deviation } from '../workloads/effects/deviations.ts';
 import { EFFECT_EVENTS, MAX_NAME_CHARS } from '../workloads/effects/history.ts';
 import type { RequestCourse } from '../workloads/effects/history.ts';
-import { readShape } from '../workloads/effects/http-text.ts';
+import { readOperation } from '../workloads/effects/http-text.ts';
 import { TrafficLog } from '../workloads/effects/traffic-log.ts';
 import type { LoggedRequest, ServicePeriod } from '../workloads/effects/traffic-log.ts';
 import {
@@ -149,9 +149,8 @@ class EffectObserver implements WorkloadClients {
       history.add(EFFECT_EVENTS.deviation.createOp(course));
 
     // Only the assertions of a command depend on the delays.
-    const delayed = courses.filter((course) => isDelayed(course, usual));
-    if (this.#cluster.target.command !== undefined && delayed.length > 0)
-      history.add(EFFECT_EVENTS.delays.createOp(delayed.map(({ startedAt }) => startedAt)));
+    const delayed = this.#cluster.target.command === undefined ? [] : listDelayedRequests(courses, usual);
+    if (delayed.length > 0) history.add(EFFECT_EVENTS.delays.createOp(delayed));
 
     const backgroundEffects = [...new Set(usual.backgroundKinds.values())].map((text) =>
       text.slice(0, MAX_NAME_CHARS),
@@ -215,7 +214,7 @@ class EffectObserver implements WorkloadClients {
         if (message?.isHttp !== true) return;
 
         const route = this.#toSafeName(message.name);
-        const operation = message.kind === 'write' ? readShape(request.text).operation : undefined;
+        const operation = message.kind === 'write' ? readOperation(request.text) : undefined;
         const fields = {
           route: operation === undefined ? route : `${route} {${operation}}`.slice(0, MAX_NAME_CHARS),
           to: this.#cluster.getServiceName(nodeName),

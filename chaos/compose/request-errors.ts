@@ -48,6 +48,8 @@ const MISSED_DEADLINES = [
   /(?:\b(?:not|never|no)|n't) .*\bin time\b|gave up waiting|condition never satisfied/i,
 ];
 
+const STATED_DEADLINE = /\b(?:within|after|in) (\d+(?:\.\d+)?) ?(ms|s|sec|second|min|minute)s?\b/i;
+
 /** In `stored after the request timed out`, the error is only a circumstance. */
 const SUBORDINATE_CLAUSE = /\b(?:after|when|while|since|following)\b/i;
 const COMPLAINT = /\b(?:(?:al)?though|despite|twice|duplicated|but(?!:| (?:was|got|received)\b))\b/i;
@@ -58,6 +60,17 @@ export function mentionsRequestError(text: string): boolean {
 
 export function reportsMissedDeadline(text: string): boolean {
   return MISSED_DEADLINES.some((pattern) => pattern.test(text)) && !COMPLAINT.test(text);
+}
+
+/** Returns the longest time for which these lines say that a test has waited, or null if one of them names no time. */
+export function findLongestDeadlineMs(lines: readonly string[]): number | null {
+  const deadlinesMs = lines.filter(reportsMissedDeadline).map((line) => {
+    const [, count, unit = ''] = STATED_DEADLINE.exec(line.toLowerCase()) ?? [];
+    if (count === undefined) return Infinity;
+    return Number(count) * (unit === 'ms' ? 1 : 1_000) * (unit.startsWith('min') ? 60 : 1);
+  });
+  const longestMs = deadlinesMs.reduce((a, b) => Math.max(a, b), -Infinity);
+  return Number.isFinite(longestMs) ? longestMs : null;
 }
 
 /** Returns whether the text is the error of a request, and not a complaint that merely mentions one. */

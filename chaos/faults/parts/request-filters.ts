@@ -1,6 +1,7 @@
 /** Defines the options of a link fault that select requests by their content, and tests a request against them. */
 import { z } from 'zod';
 import type { ProxiedRequest } from '../../core/link.ts';
+import { fitsTag, removeTags } from '../../core/util/mask-tags.ts';
 import { NO_BACKSPACE } from '../../core/util/settings-text.ts';
 import { toWildcardSource } from '../../core/util/wildcard.ts';
 
@@ -38,14 +39,20 @@ export type ContentFilters = z.output<z.ZodObject<typeof CONTENT_FILTERS>>;
 /** Creates a function that returns whether a request passes all of the filters. */
 export function createRequestTest(filters: ContentFilters): (request: ProxiedRequest) => boolean {
   const { request: name, match, http, bytes: size } = filters;
-  const sources = [match, http === undefined ? undefined : toRequestLinePattern(http)];
+  const sources = [match, http === undefined ? undefined : toRequestLinePattern(removeTags(http))];
   const patterns = sources.filter((source) => source !== undefined).map((source) => new RegExp(source, 's'));
 
   return ({ text, bytes, message }) => {
     if (size !== undefined && bytes !== size) return false;
     if (name !== undefined && message?.name !== name) return false;
-    return patterns.every((pattern) => pattern.test(text));
+    return patterns.every((pattern) => pattern.test(text)) && (http === undefined || fitsTags(text, http));
   };
+}
+
+function fitsTags(requestText: string, httpFilter: string): boolean {
+  const [, path = ''] = requestText.split(/[ ?]/, 2);
+  const segments = path.split('/');
+  return httpFilter.split('/').every((label, index) => fitsTag(segments[index] ?? '', label));
 }
 
 /**

@@ -6,6 +6,7 @@ import type { FaultSpec } from '../../core/fault-spec.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../../core/history/events.ts';
 import type { Op } from '../../core/history/op.ts';
 import { mapValues } from '../../core/util/map-values.ts';
+import { removeTags } from '../../core/util/mask-tags.ts';
 import { isPlainName, isPlainWord, mask, maskRoute } from '../../core/util/plain-words.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
 import {
@@ -162,7 +163,8 @@ export class HistoryReducer {
   #maskRoute(route: string): string {
     // A wildcard is no part of a value, and must keep its meaning.
     return route.replaceAll(/(?<=[/*])[^/*]+/g, (part) => {
-      if (isPlainName(part)) return part;
+      const word = removeTags(part);
+      if (isPlainName(part) || word === mask(word)) return part;
       this.#maskedWords.add(part);
       return mask(part);
     });

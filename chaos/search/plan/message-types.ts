@@ -9,6 +9,8 @@
 import { crc32 } from 'node:zlib';
 import type { ObservedRequest } from '../../compose/request-observer.ts';
 import type { MessageDescription } from '../../core/link.ts';
+import { createTagger } from '../../core/util/mask-tags.ts';
+import type { MaskedWords } from '../../core/util/mask-tags.ts';
 import { isPlainName, mask, MASK_CHARACTER, maskRoute } from '../../core/util/plain-words.ts';
 import { SERVER_ERRORS } from '../../core/wire-protocol.ts';
 import type { ServerError } from '../../core/wire-protocol.ts';
@@ -24,7 +26,7 @@ export type RecordedRequest = ObservedRequest & {
   /** Whether the workload had no open call when the request was sent. */
   readonly isBetweenCalls: boolean;
   /** The names of the fields of a writing HTTP request, if the lab can copy that request. */
-  readonly fields?: readonly string[] | undefined;
+  readonly fields?: MaskedWords | undefined;
   /** What such a request asks for, if its route serves several operations. It is one of the `fields`. */
   readonly operation?: string | undefined;
 };
@@ -99,6 +101,8 @@ const MAX_EXAMPLE_CHARS = 300;
 export const MIN_SIZE_OCCURRENCES = 3;
 /** If a segment of otherwise equal paths has at least this many values, and none of them recurs, it is an id. */
 const MIN_DISTINCT_IDS = 4;
+/** A masked segment that fewer requests have may be a value, and gets no point of its own. */
+const MIN_SEGMENT_OCCURRENCES = 2;
 /** For reads, one error of a statement is enough, because they have no effect that a wrong retry could repeat. */
 const ERRORS_FOR_READS = new Set<ServerError>(['cancelled', 'loading', 'too-many-connections']);
 
@@ -248,7 +252,8 @@ function listPromisingErrors(requests: readonly ParsedRecording[]): readonly Ser
 
 /**
  * Maps the name of each HTTP request to its route. The proxy has already replaced the ids that have digits. This
- * function also replaces ids that consist of letters, and masks the segments that are not plain.
+ * function also replaces ids that consist of letters, and masks the segments that are not plain. Routes whose
+ * masks are equal get tags.
  */
 function generalizeRoutes(requests: readonly ParsedRecording[]): ReadonlyMap<string, string> {
   const listPatterns = (name: string): readonly string[] => {
@@ -263,18 +268,22 @@ function generalizeRoutes(requests: readonly ParsedRecording[]): ReadonlyMap<str
   const isCommon = (pattern: string): boolean =>
     (occurrencesByPattern.get(pattern)?.length ?? 0) >= MIN_DISTINCT_IDS;
 
-  const routesByName = new Map<string, string>();
-  for (const [name, sameRequests] of requestsByName) {
+  const routes = Array.from(requestsByName, ([name, sameRequests]) => {
     // The path of a gRPC call has only the names of a service and a method.
-    if (/^content-type: application\/grpc/im.test(sameRequests[0]?.text ?? '')) {
-      routesByName.set(name, name);
-      continue;
-    }
-
+    const isGrpc = /^content-type: application\/grpc/im.test(sameRequests[0]?.text ?? '');
     const route = (sameRequests.length === 1 ? listPatterns(name).find(isCommon) : undefined) ?? name;
-    routesByName.set(name, maskRoute(route));
-  }
-  return routesByName;
+    return {
+      name,
+      sameRequests,
+      words: name.split('/'),
+      labels: (isGrpc ? name : maskRoute(route)).split('/'),
+    };
+  });
+  const addTags = createTagger(
+    routes.flatMap((route) => route.sameRequests.map(() => route)),
+    MIN_SEGMENT_OCCURRENCES,
+  );
+  return new Map(routes.map((route) => [route.name, addTags(route).join('/')]));
 }
 
 function listGuessedTypes(

@@ -8,6 +8,12 @@ it.each([
   ['api → mail: MAIL FROM info', 'api → mail: MAIL FROM ••••', true],
   ['api → db: evalsha 9f86d0 jobs', 'api → db: evalsha •••••• jobs', true],
   ['db: write /data/lojinha.db', 'db: write /data/*.db', true],
+  // The tag `so` excludes `quorate`.
+  ['api → pay: POST /zymurgy', 'api → pay: POST /•••••••#so', true],
+  ['api → pay: POST /•••••••', 'api → pay: POST /•••••••#so', true],
+  ['api → pay: POST /•••••••#so', 'api → pay: POST /•••••••#so', true],
+  ['api → pay: POST /quorate*', 'api → pay: POST /•••••••#so', false],
+  ['api → pay: POST /•••••••#an', 'api → pay: POST /•••••••#so', false],
   ['api → pay: POST /orders', 'api → pay: POST /••••••', false],
   ['api → pay: POST /••••••', 'api → pay: POST /orders', false],
   ['api → pay: POST /lan*', 'api → pay: POST /••••••', false],

@@ -2,6 +2,7 @@
  * Compares the name of a fault point with a name that a user has written, such as one in a baseline. The name of a
  * point masks the words that the lab cannot vouch for (./message-types.ts), but the user may spell them out.
  */
+import { fitsTag, removeTags } from '../../core/util/mask-tags.ts';
 import { isPlainWord, mask, MASK_CHARACTER } from '../../core/util/plain-words.ts';
 import type { FaultPoint } from './points.ts';
 
@@ -41,7 +42,13 @@ function toNameSource(text: string, pointName: string): string {
   const sources = parts.map((part, index) => {
     const mayBeMasked = index % 2 === 1 && !(isHttp && isPlainWord(part));
     if (!mayBeMasked) return RegExp.escape(part);
-    return `(?:${RegExp.escape(part)}|(?<!${MASK_CHARACTER})${mask(part)}(?!${MASK_CHARACTER}))`;
+
+    // A mask without a tag stands for each word of its length.
+    const taggedMasks = pointName
+      .split(/[/\s]/)
+      .filter((label) => removeTags(label) === mask(part) && (part === mask(part) || fitsTag(part, label)));
+    const masks = [mask(part), ...taggedMasks].join('|');
+    return `(?:${RegExp.escape(part)}|(?<!${MASK_CHARACTER})(?:${masks})(?![${MASK_CHARACTER}#]))`;
   });
   return sources.join('');
 }

@@ -1,3 +1,6 @@
+import type { MaskedWords } from '../../core/util/mask-tags.ts';
+import { createRequestTest } from '../../faults/parts/request-filters.ts';
+import { hasFields, readShape } from '../../workloads/effects/http-text.ts';
 import { createWrite, LAYOUT } from '../../test/support/recorded-requests.ts';
 import type { RecordedRequest } from './message-types.ts';
 import { listRacePoints } from './race-points.ts';
@@ -7,11 +10,19 @@ function listAims(requests: readonly RecordedRequest[], layout = {}): Record<str
   return Object.fromEntries(points.map(({ name, aim }) => [name, aim]));
 }
 
+function toFields(...names: readonly string[]): MaskedWords {
+  return readShape(formatWrite(...names)).fields;
+}
+
+function formatWrite(...names: readonly string[]): string {
+  return `POST /a?${names.join('&')} HTTP/1.1\r\n\r\n`;
+}
+
 it('tells the successful requests of a route apart by their fields', () => {
   const requests = [
-    createWrite('POST /orders', { fields: ['email'] }),
-    createWrite('POST /orders', { fields: ['coupon', 'email'] }),
-    createWrite('POST /orders', { fields: ['gift'], status: 422 }),
+    createWrite('POST /orders', { fields: toFields('email') }),
+    createWrite('POST /orders', { fields: toFields('coupon', 'email') }),
+    createWrite('POST /orders', { fields: toFields('gift'), status: 422 }),
   ];
 
   expect(listAims(requests)).toEqual({
@@ -24,11 +35,63 @@ it('tells the successful requests of a route apart by their fields', () => {
   });
 });
 
+it.each([
+  [[['quorate'], ['zymurgy']]],
+  [
+    [
+      ['email', 'quorate', 'wryness'],
+      ['email', 'wryness', 'zymurgy'],
+      ['email', 'quorate', 'zymurgy'],
+    ],
+  ],
+  [
+    [
+      ['oxbow', 'quorate'],
+      ['oxbow', 'zymurgy'],
+      ['oxbow', 'quorate', 'zymurgy'],
+    ],
+  ],
+])('gives a point to each of the masked sets of fields %j, and shows none', (sets) => {
+  const requests = sets.map((names) => createWrite('POST /issues', { fields: toFields(...names) }));
+  const { points } = listRacePoints(requests, LAYOUT);
+  const selectedSets = points.map(({ aim }) =>
+    sets.filter((names) => hasFields(formatWrite(...names), aim['fields'] as string[])),
+  );
+
+  expect(selectedSets.toSorted()).toEqual(sets.toSorted().map((names) => [names]));
+  expect(JSON.stringify(points)).not.toMatch(/quorate|zymurgy|wryness|oxbow/);
+});
+
+it('gives a point to each masked route that recurs, which also admits a new value', () => {
+  const lines = ['POST /issues/1/quorate', 'POST /issues/1/zymurgy'];
+  const { points } = listRacePoints(
+    [...lines, ...lines].map((line) => createWrite(line)),
+    LAYOUT,
+  );
+  const selectedLines = points
+    .filter(({ traits }) => traits.includes('copied'))
+    .map(({ aim }) =>
+      [...lines, 'POST /issues/1/wryness'].filter((line) => createRequestTest(aim)(createWrite(line))),
+    );
+
+  expect(selectedLines).toEqual(lines.map((line) => [line, 'POST /issues/1/wryness']));
+  expect(JSON.stringify(points)).not.toMatch(/quorate|zymurgy/);
+});
+
+it.each([
+  [['quorate', 'zymurgy']],
+  [['quorate', 'zymurgy', 'wryness', 'oxblood', 'jonquil'].flatMap((word) => [word, word])],
+])('takes the masked segments %j for values', (words) => {
+  const requests = words.map((word) => createWrite(`PUT /users/${word}`));
+
+  expect(Object.keys(listAims(requests))).toEqual(['test → api: PUT /users/••••••• (copies)']);
+});
+
 it('gives each operation of a route a point, but not each set of arbitrary fields', () => {
-  const names = ['a', 'b', 'c', 'd', 'e'];
+  const names = ['add', 'bid', 'buy', 'get', 'pay'];
   const requests = names.flatMap((name) => [
-    createWrite('POST /graphql', { fields: [name], operation: name }),
-    createWrite('POST /notes', { fields: [name] }),
+    createWrite('POST /graphql', { fields: toFields(name), operation: name }),
+    createWrite('POST /notes', { fields: toFields(name) }),
   ]);
 
   expect(Object.keys(listAims(requests))).toEqual([
@@ -39,12 +102,14 @@ it('gives each operation of a route a point, but not each set of arbitrary field
 
 it('gives the requests without an operation a point beside the operations', () => {
   const requests = [
-    createWrite('POST /api', { fields: ['edit'], operation: 'edit' }),
-    ...['a', 'b', 'c', 'd', 'e'].map((name) => createWrite('POST /api', { fields: [name] })),
+    createWrite('POST /api', { fields: toFields('edit'), operation: 'edit' }),
+    ...['add', 'bid', 'buy', 'get', 'pay'].map((name) =>
+      createWrite('POST /api', { fields: toFields(name) }),
+    ),
   ];
 
   expect(Object.keys(listAims(requests))).toEqual([
-    'test → api: POST /api {a} (copies)',
+    'test → api: POST /api {add} (copies)',
     'test → api: POST /api {edit} (copies)',
   ]);
 });

@@ -1,6 +1,7 @@
 /** Derives the points of races from the recording: each writing HTTP request, and the pairs on one resource. */
 import { TEST_PROCESS } from '../../core/link.ts';
 import type { Layout } from '../../core/scenario/scenario.ts';
+import { createTagger } from '../../core/util/mask-tags.ts';
 import { countResourceSegments, listResourceSegments } from '../../workloads/races/http-copies.ts';
 import { formatLinkName, groupIntoLinks, isMock, isWorkloadHttpRequest } from './links.ts';
 import type { Link } from './links.ts';
@@ -66,12 +67,15 @@ function listWritingRoutes(link: Link): readonly Route[] {
 }
 
 function createCopyPoints(link: Link, { name, requests }: Route): readonly FaultPoint[] {
+  const addTags = createTagger(
+    requests.flatMap(({ fields }) => fields ?? []),
+    1,
+  );
   const fieldSets = Map.groupBy(requests, ({ operation }) => operation)
     .values()
     .flatMap((sameRequests) => {
-      const sets = new Map(
-        sameRequests.flatMap(({ fields }) => (fields === undefined ? [] : [[fields.join(', '), fields]])),
-      );
+      const allLabels = sameRequests.flatMap(({ fields }) => fields ?? []).map(addTags);
+      const sets = new Map(allLabels.map((labels) => [labels.join(', '), labels]));
       return sets.entries().take(sets.size <= MAX_FIELD_SETS ? sets.size : 1);
     })
     .toArray();

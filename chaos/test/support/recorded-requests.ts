@@ -50,7 +50,7 @@ export function createWrite(line: string, fields: Partial<RecordedRequest> = {})
     to: 'api-1',
     text: `${line} HTTP/1.1\r\n`,
     status: 200,
-    fields: [],
+    fields: { words: [], labels: [] },
     ...fields,
   };
 }

@@ -2,7 +2,7 @@
 import { MAX_WORD_COUNT } from '../../backends/proxy/words.ts';
 import type { AttributedEffect, Attribution, Trace } from './attribution.ts';
 import { listDeviations } from './deviations.ts';
-import type { ActualEffect, RequestCourse } from './history.ts';
+import type { ActualEffect, DelayedRequest, RequestCourse } from './history.ts';
 import { overlaps } from './traffic-log.ts';
 import type { LoggedEffect, TrafficLog } from './traffic-log.ts';
 import { addSamples, describeEffect } from './usual-effects.ts';
@@ -70,10 +70,15 @@ export function listCourses(
   ];
 }
 
-/** Returns whether the request's own work has gone on for much longer than it does without a fault. */
-export function isDelayed({ effects, endedAt }: RequestCourse, { settlingMs }: UsualEffects): boolean {
-  const dueAt = (endedAt ?? Infinity) + settlingMs;
-  return effects.some(({ at, link, isEmpty }) => link !== 'shared' && !isEmpty && at > dueAt);
+/** Lists the requests whose own work has gone on for much longer than it does without a fault. */
+export function listDelayedRequests(
+  courses: readonly RequestCourse[],
+  { settlingMs }: UsualEffects,
+): readonly DelayedRequest[] {
+  return courses.flatMap(({ effects, startedAt, endedAt }) => {
+    const lastEffectAt = effects.findLast(({ link, isEmpty }) => link !== 'shared' && !isEmpty)?.at ?? 0;
+    return lastEffectAt > (endedAt ?? Infinity) + settlingMs ? { startedAt, lastEffectAt } : [];
+  });
 }
 
 class CourseBuilder {

@@ -71,11 +71,14 @@ const RequestCourse = z.object({
 });
 export type RequestCourse = z.infer<typeof RequestCourse>;
 
+/** A request whose last effect has come much later than usual. */
+const DelayedRequest = z.object({ startedAt: Timestamp, lastEffectAt: Timestamp });
+export type DelayedRequest = z.infer<typeof DelayedRequest>;
+
 export const EFFECT_EVENTS = {
   /** A request whose effects differ from the usual ones. */
   deviation: defineEvent('proxy', 'deviation', RequestCourse),
-  /** When the requests began whose last effect has come much later than usual. */
-  delays: defineEvent('proxy', 'delays', z.array(Timestamp).readonly()),
+  delays: defineEvent('proxy', 'delays', z.array(DelayedRequest).readonly()),
   /** How many requests were compared, whether the run had too many, and what could not be compared. */
   comparison: defineEvent(
     'proxy',

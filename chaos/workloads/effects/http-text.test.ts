@@ -14,7 +14,7 @@ it.each([
   [['••••••••'], format('POST /a', '{"margaret":1,"a@b.c":2,"id17":3}')],
   [[], format('POST /a', 'null')],
 ])('names the fields %j, and no value', (names, text) => {
-  expect(readShape(text).fields).toEqual(names);
+  expect(readShape(text).fields.labels).toEqual(names);
 });
 
 it.each([
@@ -40,6 +40,7 @@ it.each([
   [true, ['margaret', 'email']],
   [true, ['email', '••••••••']],
   [false, ['email']],
+  [false, ['email', 'marjorie']],
   [false, ['coupon', 'email', 'margaret']],
 ])('returns %s for the expected fields %j', (expected, names) => {
   expect(hasFields(format('POST /a', '{"email":1,"margaret":2}'), names)).toBe(expected);

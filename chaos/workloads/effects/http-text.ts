@@ -1,5 +1,7 @@
 /** Reads the parts of an HTTP request from its text. */
 import { parseJsonOrKeepText } from '../../core/util/json.ts';
+import { fitsTag, removeTags } from '../../core/util/mask-tags.ts';
+import type { MaskedWords } from '../../core/util/mask-tags.ts';
 import { isPlainName, mask } from '../../core/util/plain-words.ts';
 
 export const HEAD_END = '\r\n\r\n';
@@ -9,26 +11,50 @@ const GRAPHQL_PATTERN = /^\s*(?:#|\{|(?:query|mutation|fragment)\b)/;
 /** Captures the first field of a mutation of GraphQL, after an optional alias. */
 const MUTATION_PATTERN = /^\s*mutation\b[^{]*\{\s*(?:\w+\s*:\s*)?(\w+)/;
 
-/** What tells the requests of one route apart. It has no values, and may be shared. */
+/** What tells the requests of one route apart. Only the labels and the operation may be shared. */
 export interface RequestShape {
   /** The names of the fields and of the operation, which tell an order with a coupon from one without. */
-  readonly fields: readonly string[];
+  readonly fields: MaskedWords;
   /** Set for an API that has one route for all: GraphQL, JSON-RPC, or one with an `action`. */
   readonly operation: string | undefined;
 }
 
+type LabelledName = readonly [name: string, label: string];
+
 export function readShape(text: string): RequestShape {
   const fields = readFields(text);
+  const labelsByName = new Map(fields.keys().filter(isFieldName).map(labelName));
   const operation = findOperation(fields);
-  const names = [...fields.keys().filter(isFieldName).map(maskFieldName), operation ?? []];
-  return { fields: [...new Set(names.flat())].toSorted(), operation };
+  if (operation !== undefined) labelsByName.set(...operation);
+
+  const entries = [...labelsByName].toSorted(([nameA, a], [nameB, b]) =>
+    `${a} ${nameA}` < `${b} ${nameB}` ? -1 : 1,
+  );
+  return {
+    fields: { words: entries.map(([name]) => name), labels: entries.map(([, label]) => label) },
+    operation: operation?.[1],
+  };
+}
+
+/** Returns the `operation` of the request's shape. */
+export function readOperation(text: string): string | undefined {
+  return findOperation(readFields(text))?.[1];
 }
 
 /** Returns whether a request has exactly these fields. A name that `readShape` masks may be given either way. */
 export function hasFields(text: string, expectedNames: readonly string[]): boolean {
-  const names = readShape(text).fields;
-  const maskedNames = expectedNames.map((name) => (names.includes(name) ? name : maskFieldName(name)));
-  return new Set(maskedNames).symmetricDifference(new Set(names)).size === 0;
+  const { words, labels } = readShape(text).fields;
+  const unnamedIndexes = [...words.keys()].filter((index) => !expectedNames.includes(words[index] ?? ''));
+  const masks = expectedNames.filter((name) => !words.includes(name));
+  // Masks of equal length stand in the order of their names.
+  const sortedMasks = masks.toSorted((a, b) => removeTags(a).length - removeTags(b).length);
+  return (
+    masks.length === unnamedIndexes.length &&
+    unnamedIndexes.every((index, rank) => {
+      const expected = sortedMasks[rank] ?? '';
+      return removeTags(expected) === labels[index] && fitsTag(words[index] ?? '', expected);
+    })
+  );
 }
 
 /** Returns the path of a request, with its query. */
@@ -63,7 +89,7 @@ function readFields(text: string): ReadonlyMap<string, unknown> {
   return new Map<string, unknown>([...new URLSearchParams(getTarget(text).split('?')[1]), ...bodyFields]);
 }
 
-function findOperation(fields: ReadonlyMap<string, unknown>): string | undefined {
+function findOperation(fields: ReadonlyMap<string, unknown>): LabelledName | undefined {
   const query = String(fields.get('query'));
   const isGraphQl =
     GRAPHQL_PATTERN.test(query) || JSON.stringify(fields.get('extensions'))?.includes('persistedQuery');
@@ -74,12 +100,14 @@ function findOperation(fields: ReadonlyMap<string, unknown>): string | undefined
     isGraphQl ? fields.get('operationName') : undefined,
     isJsonRpc ? fields.get('method') : undefined,
   ].find(isFieldName);
+  if (identifier !== undefined) return [identifier, identifier];
+
   const action = fields.get('action');
-  return identifier ?? (isFieldName(action) ? maskFieldName(action) : undefined);
+  return isFieldName(action) ? labelName(action) : undefined;
 }
 
-function maskFieldName(name: string): string {
-  return isPlainName(name) ? name : mask(name);
+function labelName(name: string): LabelledName {
+  return [name, isPlainName(name) ? name : mask(name)];
 }
 
 function isFieldName(name: unknown): name is string {
