@@ -188,6 +188,22 @@ describe('a point that is not reached', () => {
     expect(text).toContain('[e], which was not reached, as you have accepted');
   });
 
+  it('is named as not checked if it was allowed not to recur', async () => {
+    const points = [...'ae'].map((name) => ({
+      ...createMessagePoint(name),
+      traits: ['response', 'may-not-recur'] as const,
+    }));
+    const missesE: ProjectModel = (history) =>
+      history.at(-1)?.endsWith(' e') === true || history.at(-1) === 'lose a' ? 'inapplicable' : 'passed';
+
+    const { verdict, text } = await sweepModel(missesE, { state: createSweepState(points) });
+
+    expect(verdict).toBe('pass');
+    expect(text.match(/\[\w\], which the project sent during the recording/g)).toEqual([
+      expect.stringContaining('[e]'),
+    ]);
+  });
+
   it('differs from a reached point at which the client does not reconnect', async () => {
     const { verdict, text } = await sweepModel(failAt({ 'reconnect a': 'not reached' }));
 

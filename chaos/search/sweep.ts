@@ -317,7 +317,7 @@ class SweepCommand {
       baseline: this.#baseline,
       memory: this.#memory,
       jobs,
-      takesTurns: this.#takesTurns,
+      activeJobs: this.#takesTurns ? 1 : jobs,
       repeats: options.repeats ?? DEFAULT_REPEATS,
       failFast: options.failFast ?? false,
       rotatesTrials: options.allowPartial ?? false,

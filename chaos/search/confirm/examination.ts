@@ -36,8 +36,8 @@ export interface SearchRules {
   readonly repeats: number;
   /** How many runs take place at once. */
   readonly jobs: number;
-  /** Whether those runs take turns, so that a run which may turn out needless delays the others. Default: false. */
-  readonly takesTurns?: boolean | undefined;
+  /** How many of those runs inject faults at the same time. The others start their project, or wait for their turn. */
+  readonly activeJobs: number;
   /** The pace from which the time limits were derived, or null if they are fixed. */
   readonly recordedPace: Pace | null;
   /** Returns whether the trial can run several times in a row on one project, in a reasonable time. */
@@ -144,10 +144,6 @@ export class Examination {
     return this.cause !== null && this.provesBug;
   }
 
-  get #jobs(): number {
-    return this.#rules.takesTurns === true ? 1 : this.#rules.jobs;
-  }
-
   /** An accepted finding is reproduced only once. */
   get #repeats(): number {
     const { repeats, categories } = this.#rules;
@@ -214,7 +210,7 @@ export class Examination {
     const undecidedTrials = undecided.flatMap(({ trials }) => trials);
     if (haveCommonTrial(remaining, undecidedTrials) || remaining.length === 0) {
       const runs = remaining.flatMap((trial) => this.#listMissingRuns([trial], 1));
-      if (runs.length > 0) yield runs.slice(0, this.#jobs);
+      if (runs.length > 0) yield runs.slice(0, this.#rules.activeJobs);
       return undefined;
     }
 
@@ -230,7 +226,7 @@ export class Examination {
     suspects: readonly Trial[],
     { trustsOrder }: { readonly trustsOrder: boolean },
   ): readonly PlannedRun[] {
-    const jobs = this.#jobs;
+    const jobs = this.#rules.activeJobs;
     if (suspects.length === 1) return this.#listMissingRuns(suspects, Math.min(jobs, this.#repeats));
 
     const groups = trustsOrder ? [suspects.slice(0, 1)] : [];

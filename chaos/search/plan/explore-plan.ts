@@ -86,7 +86,7 @@ export class ExplorePlan implements SearchPlan {
     this.#options = options;
     this.#random = createSeededRandom(options.seed);
 
-    const fixedRules = { jobs: 1, canRepeat: () => false, recordedPace: null };
+    const fixedRules = { jobs: 1, activeJobs: 1, canRepeat: () => false, recordedPace: null };
     this.loop = new SearchLoop(
       new SearchRecord(),
       { ...fixedRules, catalogue: EXPLORE_CATALOGUE, baseline: new Baseline(), categories, repeats },

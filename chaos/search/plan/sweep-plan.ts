@@ -21,9 +21,10 @@ import { SweepProgress } from './progress.ts';
 import type { SweepScope } from './progress.ts';
 
 export interface SweepPlanOptions
-  extends SweepScope, SearchLoopOptions, Pick<SearchRules, 'baseline' | 'categories' | 'repeats' | 'jobs'> {
-  /** Whether only one copy at a time runs the workload, while the others start or wait. Default: false. */
-  readonly takesTurns?: boolean;
+  extends
+    SweepScope,
+    SearchLoopOptions,
+    Pick<SearchRules, 'baseline' | 'categories' | 'repeats' | 'jobs' | 'activeJobs'> {
   /** Whether the sweep stops at its first new finding. */
   readonly failFast: boolean;
   /** If this is set, new and changed points come first, and then the trials that have waited longest. */
@@ -62,14 +63,14 @@ const FAILURE_WAIT_MS = 20_000;
 const MAX_RESERVED_SHARE = 0.3;
 
 export function createSweepSearch(record: SearchRecord, options: SweepPlanOptions): SweepSearch {
-  const { variants, categories, baseline, repeats, state, jobs } = options;
+  const { variants, categories, baseline, repeats, state, jobs, activeJobs } = options;
   const rules = {
     catalogue: variants,
     categories,
     baseline,
     repeats,
     jobs,
-    takesTurns: options.takesTurns,
+    activeJobs,
     recordedPace: state.profile,
     canRepeat: (trial: Trial): boolean => {
       const { point, isLong = false, isPermanent = false } = variants.getVariant(trial);
@@ -148,11 +149,11 @@ class SweepPlan implements SearchPlan {
     });
     const longestMs = waitingTrials.reduce((ms, trial) => Math.max(ms, estimates.getRunMs([trial])), 0);
     const totalMs = sum([...waitingTrials.map(getCostMs), ...runningMs]);
-    return Math.max(totalMs / this.#activeJobCount, longestMs, ...runningMs);
+    return Math.max(totalMs / this.#options.activeJobs, longestMs, ...runningMs);
   }
 
   takeNext(runningWork: readonly RunningWork[]): Work | null {
-    const { jobs, memory, prepareSnapshot, recordStartUp } = this.#options;
+    const { activeJobs, memory, prepareSnapshot, recordStartUp } = this.#options;
     const trials = omitTrials(
       this.#getView().queue,
       runningWork.flatMap((work) => work.trials),
@@ -169,7 +170,7 @@ class SweepPlan implements SearchPlan {
     this.#hasBegun = true;
 
     const waitingCount = runningWork.filter((work) => work.isLong).length;
-    const waitingLimit = this.#options.takesTurns === true ? 0 : Math.floor(jobs / 2);
+    const waitingLimit = Math.floor(activeJobs / 2);
     const startsLongTrial = !isUrgent && runningWork.length > waitingCount && waitingCount < waitingLimit;
     const trial =
       (startsLongTrial ? trials.find((other) => this.#mostlyWaits(other)) : undefined) ?? firstTrial;
@@ -177,9 +178,7 @@ class SweepPlan implements SearchPlan {
     if (isStartRecording(trial))
       return { trials: [trial], isLong: false, perform: () => recordStartUp(getPoint(trial).victim) };
 
-    const batch = this.#canShareRun(trial)
-      ? this.#fillBatch(trials, this.#activeJobCount - waitingLimit)
-      : [trial];
+    const batch = this.#canShareRun(trial) ? this.#fillBatch(trials, activeJobs - waitingLimit) : [trial];
     return {
       purpose: 'search',
       trials: batch.flatMap((own) =>
@@ -189,11 +188,6 @@ class SweepPlan implements SearchPlan {
       project: this.#chooseProject(trial),
       isLong: this.#mostlyWaits(trial),
     };
-  }
-
-  /** How many copies inject faults at the same time. */
-  get #activeJobCount(): number {
-    return this.#options.takesTurns === true ? 1 : this.#options.jobs;
   }
 
   #getView(): View {

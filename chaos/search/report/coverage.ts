@@ -99,6 +99,8 @@ export function listUncheckedItems(coverage: SweepCoverage, quote: Quote): reado
     const countText = sameTrials.length === 1 ? 'one trial' : `${sameTrials.length} trials`;
     items.push(`${countText} (${variantNames}), because ${reason}`);
   }
+  for (const name of listVanishedPoints(progress))
+    items.push(`[${name}], which the project sent during the recording, but not during its trials`);
 
   const acceptedPoints = listAcceptedPoints(coverage);
   const acceptedNames = listUnreachedPoints(progress).filter((name) => acceptedPoints.includes(name));
@@ -214,7 +216,7 @@ function describeDataChecks({ claimNames }: SweepCoverage): readonly string[] {
   if (missingKinds.length === 0) return [];
 
   const exception = claimNames.includes('assertions')
-    ? "unless your command's assertions"
+    ? 'unless your own assertions or checks'
     : 'unless your own checks';
   const proxyText = isClaimed(EFFECT_CLAIMS)
     ? 'The lab itself compares only the kinds and counts of the rows, calls, mails and jobs of each request. '
@@ -249,6 +251,16 @@ function describeMissingKinds({ progress, selectedKinds }: SweepCoverage): reado
 function listUnreachedPoints(progress: SweepProgress): readonly string[] {
   const unreachedTrials = [...groupByReason(progress, 'not reached').values()].flat();
   return [...new Set(unreachedTrials.map((trial) => getPoint(trial).name))];
+}
+
+/** Lists the points that were allowed not to recur, and at which no trial could take place. */
+function listVanishedPoints(progress: SweepProgress): readonly string[] {
+  const trials = progress.trials.filter((trial) => getPoint(trial).traits.includes('may-not-recur'));
+  return Array.from(Map.groupBy(trials, (trial) => getPoint(trial).name))
+    .filter(([, sameTrials]) =>
+      sameTrials.every((trial) => progress.conclude(trial).status === 'inapplicable'),
+    )
+    .map(([name]) => name);
 }
 
 function groupByReason(progress: SweepProgress, status: TrialStatus): ReadonlyMap<string, readonly Trial[]> {

@@ -295,7 +295,7 @@ export const SWEEP_TRANSLATIONS: Translations = {
   duplicated: 'duplicados',
   'lost or duplicated': 'perdidos ou duplicados',
   'your own checks': 'suas próprias verificações',
-  "your command's assertions": 'as asserções do seu comando',
+  'your own assertions or checks': 'as suas próprias asserções ou verificações',
   'The lab itself compares only the kinds and counts of the rows, calls, mails and jobs of each request. {advice}':
     'O laboratório só compara, por si, tipos e quantidades de linhas, chamadas, e-mails e tarefas. {advice}',
   'To let the lab check all data, give a workload the functions submit and list':
@@ -313,6 +313,8 @@ export const SWEEP_TRANSLATIONS: Translations = {
     'a requisição não voltou a ocorrer após a primeira falha',
   '[{point}], which was not reached, as you have accepted':
     '[{point}], que não foi alcançado, como você aceitou',
+  '[{point}], which the project sent during the recording, but not during its trials':
+    '[{point}], que o projeto enviou durante a gravação, mas não durante os ensaios',
   '{count} further messages and writes during the start of {service}':
     'mais {count} mensagens e gravações durante a partida de {service}',
   '{count} types of message that are known only by their size, and were rare':

@@ -113,6 +113,7 @@ export async function sweepModel(model: ProjectModel, options: ModelSweepOptions
     repeats: 5,
     failFast: false,
     jobs,
+    activeJobs: jobs,
     budgetMs: Infinity,
     getElapsedMs: () => projects.nowMs,
     runTrials: (request) => projects.runTrials(request),
@@ -248,7 +249,7 @@ class ModelledProjects {
         trialResults.push({ outcome: { status: 'passed' }, callErrors: [], revealedPoints });
         continue;
       }
-      if (status === 'passed' || status === 'not reached') {
+      if (status === 'passed' || status === 'not reached' || status === 'inapplicable') {
         trialResults.push({
           outcome: { status },
           callErrors: [`use: error of ${getMainStep(trial).variant}`],
