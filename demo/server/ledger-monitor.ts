@@ -3,7 +3,7 @@
  * ledger's start to its end. It computes what payers experience at each of the ledger's two sites, and what the
  * ledger's checkers have found so far.
  *
- * The statistics of a site cover only steady payments, which simulated payers send at a fixed rate. Times are
+ * The statistics of a site cover only steady payments, which simulated payers send at a regular pace. Times are
  * milliseconds on the history's own clock.
  */
 import { CallTracker, CheckerSet, type RunContext, type Op } from 'aethel-chaos/plugin';
