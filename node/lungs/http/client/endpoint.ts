@@ -5,8 +5,11 @@
  *
  * A probe is a request that finds out which member responds at the URL. All times are on the monotonic clock.
  */
+import type { RequestOptions } from 'node:https';
+import { urlToHttpOptions } from 'node:url';
 import type { NodeId } from '../../../protocol/ids.ts';
 import type { ProxyLogin } from '../../../system/network/proxy-login.ts';
+import { SYNC_PATH } from '../member-protocol.ts';
 import type { ReverseChannel } from '../reverse/reverse-channel.ts';
 import type { ClientSession } from '../noise/client-session.ts';
 import type { LongPollPolicy } from './long-poll-policy.ts';
@@ -20,6 +23,8 @@ import { getHost, isLoopbackHost, type SocketPool } from '../../../system/networ
 export interface Endpoint extends SocketPool {
   /** The base URL, without a trailing slash. For a reverse channel, it is only a name. */
   readonly url: string;
+  /** The parts of the URL to which all outer requests go. */
+  readonly syncTarget: RequestOptions;
   /** Carries the requests in place of the sockets if the member accepts no incoming connections. Otherwise null. */
   readonly reverseChannel: ReverseChannel | null;
   /** The login at the proxy, which all endpoints behind that proxy share. It is null if there is no proxy. */
@@ -77,8 +82,10 @@ const MAX_URL_LENGTH = 2048;
 
 /** Creates an endpoint at which no member has responded yet. */
 export function createEndpoint(initialFields: InitialEndpointFields): Endpoint {
+  const { protocol, hostname, port, path } = urlToHttpOptions(new URL(initialFields.url + SYNC_PATH));
   return {
     ...initialFields,
+    syncTarget: { protocol, hostname, port, path },
     session: null,
     peer: null,
     lastResponseAtMs: null,

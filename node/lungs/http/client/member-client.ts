@@ -6,9 +6,8 @@
  * and the size of each response. It retries once after each of two harmless failures: the member has forgotten the
  * session, or the other side had already closed the keep-alive socket.
  */
-import type { ClientRequest } from 'node:http';
 import type { Socket } from 'node:net';
-import axios, { type AxiosResponse } from 'axios';
+import axios from 'axios';
 import {
   MAX_EXCHANGE_BYTES,
   type Clock,
@@ -38,6 +37,7 @@ import {
 import { createHandshakeCredentials, type HandshakeCredentials } from '../noise/handshake.ts';
 import { computeMaxEncryptedBytes, type Message } from '../noise/message.ts';
 import { ClientHandshake } from '../noise/client-session.ts';
+import { postDirectly, type PostResponse } from './direct-post.ts';
 import { hasWaitingSocket, type Endpoint } from './endpoint.ts';
 import {
   CARRIED_REQUEST_TIMEOUT_MS,
@@ -186,9 +186,15 @@ const MAX_HANDSHAKE_RESPONSE_BYTES = 1024;
 const MAX_SESSION_PREFIX_BYTES = 1024;
 const MAX_ERROR_MESSAGE_LENGTH = 200;
 
+const OUTER_HEADERS = {
+  'user-agent': 'aethel',
+  'accept-encoding': 'identity',
+  'content-type': 'application/octet-stream',
+} as const;
+
 /**
- * Sends requests to members with axios. An `Endpoint` holds the session, the sockets and the timing of one member's
- * URL.
+ * Sends requests to members: polls and probes with axios, and exchanges with Node's own client. An `Endpoint` holds the
+ * session, the sockets and the timing of one member's URL.
  */
 export class MemberClient {
   readonly #dependencies: MemberClientDependencies;
@@ -440,38 +446,10 @@ export class MemberClient {
     const { proxyLogin } = endpoint;
     const startedAtMs = clock.getMonotonicMs();
 
-    // `proxy: false` makes axios ignore environment variables such as HTTP_PROXY. For an http:// URL, it would also
-    // bypass the endpoint's own proxy, so the option is left out in that case.
-    const usesPlainHttpProxy = endpoint.proxyOrigin !== null && endpoint.url.startsWith('http:');
-    const proxyOption = usesPlainHttpProxy ? {} : { proxy: false as const };
-
-    let response: AxiosResponse<Uint8Array>;
+    let response: PostResponse;
     try {
-      response = await axios.request<Uint8Array>({
-        adapter: 'http',
-        transport: watch.transport,
-        url: endpoint.url + SYNC_PATH,
-        method: 'POST',
-        data: Buffer.from(body.buffer, body.byteOffset, body.length),
-        headers: {
-          'user-agent': 'aethel',
-          'accept-encoding': 'identity',
-          'content-type': 'application/octet-stream',
-        },
-        // mutation point: http-pool
-        httpAgent: endpoint.agent,
-        httpsAgent: endpoint.agent,
-        ...proxyOption,
-        maxRedirects: 0,
-        maxContentLength: computeMaxEncryptedBytes(request.maxResponseBytes),
-        maxBodyLength: computeMaxEncryptedBytes(MAX_EXCHANGE_BYTES) + MAX_SESSION_PREFIX_BYTES,
-        decompress: false,
-        responseType: 'arraybuffer',
-        transformRequest: [],
-        transformResponse: [],
-        validateStatus: null,
-        signal: request.abortController.signal,
-      });
+      const post = request.trafficKind === 'exchange' ? postWithNode : postWithAxios;
+      response = await post(endpoint, request, body, watch);
     } catch (error) {
       this.#byteCounter.count(findSocket(error), request.trafficKind);
       const refusal =
@@ -490,13 +468,13 @@ export class MemberClient {
       url: endpoint.url,
       status,
       hasChallenge: 'proxy-authenticate' in headers,
-      serverChallenge: headers['www-authenticate'] as string | undefined,
-      isSocketReused: (response.request as ClientRequest).reusedSocket,
+      serverChallenge: headers['www-authenticate'],
+      isSocketReused: response.request.reusedSocket,
     };
     const refusal = proxyLogin?.recordResult(result) ?? null;
     if (refusal !== null) return createFailure('proxy', refusal);
 
-    if (usesPlainHttpProxy && status === HTTP_FORBIDDEN) {
+    if (usesPlainHttpProxy(endpoint) && status === HTTP_FORBIDDEN) {
       const advice = 'allow the member there, or add its host to NO_PROXY';
       return createFailure('proxy', `the proxy ${endpoint.proxyOrigin} refused the request (403); ${advice}`);
     }
@@ -529,6 +507,60 @@ export class MemberClient {
       rttMs,
     };
   }
+}
+
+function usesPlainHttpProxy({ proxyOrigin, url }: Endpoint): boolean {
+  return proxyOrigin !== null && url.startsWith('http:');
+}
+
+function postWithNode(
+  endpoint: Endpoint,
+  request: MemberRequest,
+  body: Uint8Array,
+  watch: RequestWatch,
+): Promise<PostResponse> {
+  return postDirectly({
+    target: endpoint.syncTarget,
+    agent: endpoint.agent,
+    transport: watch.transport,
+    headers: { ...OUTER_HEADERS, 'content-length': String(body.length) },
+    body,
+    maxResponseBytes: computeMaxEncryptedBytes(request.maxResponseBytes),
+    signal: request.abortController.signal,
+  });
+}
+
+function postWithAxios(
+  endpoint: Endpoint,
+  request: MemberRequest,
+  body: Uint8Array,
+  watch: RequestWatch,
+): Promise<PostResponse> {
+  // `proxy: false` makes axios ignore environment variables such as HTTP_PROXY. For an http:// URL, it would also
+  // bypass the endpoint's own proxy, so the option is left out in that case.
+  const proxyOption = usesPlainHttpProxy(endpoint) ? {} : { proxy: false as const };
+
+  return axios.request<Uint8Array, PostResponse>({
+    adapter: 'http',
+    transport: watch.transport,
+    url: endpoint.url + SYNC_PATH,
+    method: 'POST',
+    data: Buffer.from(body.buffer, body.byteOffset, body.length),
+    headers: OUTER_HEADERS,
+    // mutation point: http-pool
+    httpAgent: endpoint.agent,
+    httpsAgent: endpoint.agent,
+    ...proxyOption,
+    maxRedirects: 0,
+    maxContentLength: computeMaxEncryptedBytes(request.maxResponseBytes),
+    maxBodyLength: computeMaxEncryptedBytes(MAX_EXCHANGE_BYTES) + MAX_SESSION_PREFIX_BYTES,
+    decompress: false,
+    responseType: 'arraybuffer',
+    transformRequest: [],
+    transformResponse: [],
+    validateStatus: null,
+    signal: request.abortController.signal,
+  });
 }
 
 /** Computes the minimum timeout of the next request, which is twice the delay of this response, up to a limit. */
@@ -614,7 +646,7 @@ interface RequestErrorFields {
 }
 
 /**
- * Converts an error of axios to the outcome of an attempt.
+ * Converts the error of a request to the outcome of an attempt.
  *
  * @param step The step that the request had reached.
  * @param longPollElapsedMs How long a long poll had been running when it failed. It is 0 for other requests.
@@ -637,7 +669,7 @@ function classifyError(error: unknown, step: ConnectionStep, longPollElapsedMs: 
   };
 }
 
-/** Returns the socket of the request that led to an axios response or error, or null if the request had no socket. */
+/** Returns the socket of the request that led to a response or an error, or null if the request had no socket. */
 function findSocket(responseOrError: unknown): Socket | null {
   const { request } = responseOrError as { readonly request?: { readonly socket?: Socket | null } };
   return request?.socket ?? null;

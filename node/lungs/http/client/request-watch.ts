@@ -56,7 +56,7 @@ export class RequestWatch {
     return this.#step;
   }
 
-  /** The value for axios's option `transport`. It sends the request with Node's own client, and watches its socket. */
+  /** Sends the request with Node's own client, and watches its socket. It has the form of axios's option `transport`. */
   readonly transport = {
     request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void): ClientRequest => {
       const request = (options.protocol === 'https:' ? requestHttps : requestHttp)(options, onResponse);
