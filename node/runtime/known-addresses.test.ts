@@ -23,6 +23,14 @@ it('offers the stored addresses to a node that has lost its list of members', as
   expect([await pass(1_000), world.text]).toEqual([[URL], STORED]);
 });
 
+it('forgets the addresses of a member that fetches its requests, because its site is closed', async () => {
+  const { world, pass } = start({ text: STORED });
+  world.isFetching = true;
+  await pass(1_000);
+  world.isFetching = false;
+  expect([await pass(5_000), JSON.parse(world.text)]).toEqual([[], { [MEMBER]: {} }]);
+});
+
 it.each(['', '{"a":', '[1]', 'null'])('replaces the damaged file %j', async (text) => {
   const { world, pass } = start({ text, current: [URL] });
   await pass(1_000);
@@ -39,7 +47,14 @@ it('says that the file cannot be written, until it can', async () => {
 });
 
 function start(given: object) {
-  const world = { text: '', isFull: false, current: [] as string[], counting: [MEMBER], ...given };
+  const world = {
+    text: '',
+    isFull: false,
+    isFetching: false,
+    current: [] as string[],
+    counting: [MEMBER],
+    ...given,
+  };
   const clock = new HandClock();
   const offered: string[] = [];
   const write = async (text: string): Promise<void> => {
@@ -48,7 +63,7 @@ function start(given: object) {
   };
   const lung = {
     listAddresses: () => world.current,
-    isUnreachable: () => world.current.length === 0,
+    isUnreachable: () => world.current.length === 0 && !world.isFetching,
     addAddress: (address: string) => {
       offered.push(address);
     },

@@ -110,6 +110,8 @@ export class KnownAddresses {
    * @returns the addresses to remember for the member
    */
   #exchangeAddressesWithLungs(member: NodeId): AddressBook[string] {
+    if (this.#isDialOutOnly(member)) return {};
+
     const addressesByLung = { ...this.#addressBook[member] };
     for (const [lungName, lung] of this.#dependencies.lungs) {
       const currentAddresses = lung.listAddresses(member);
@@ -120,6 +122,12 @@ export class KnownAddresses {
       }
     }
     return addressesByLung;
+  }
+
+  /** A member that responds over HTTP without having a URL fetches its requests, and must not be dialled. */
+  #isDialOutOnly(member: NodeId): boolean {
+    const http = this.#dependencies.lungs.get('http');
+    return http !== undefined && !http.isUnreachable(member) && http.listAddresses(member).length === 0;
   }
 
   async #save(addressBook: AddressBook): Promise<void> {

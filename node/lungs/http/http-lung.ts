@@ -259,9 +259,11 @@ export class HttpLung implements Lung {
    */
   addRequesterAddress(member: NodeId, url: string | null, isMemberDialOutOnly = false): void {
     if (!isMemberDialOutOnly) this.#endpointRegistry.closeReverseChannel(member);
+    if (url === null) return;
 
     const mayDial = !isMemberDialOutOnly || this.#requestFetcher !== null;
-    if (mayDial && url !== null) this.#endpointRegistry.addRequesterAddress(member, url);
+    if (mayDial) this.#endpointRegistry.addRequesterAddress(member, url);
+    else this.#endpointRegistry.noteClosedAddress(member, url);
   }
 
   /** Returns the channel to a member that fetches its requests, or null if this node needs no such channel. */

@@ -593,3 +593,15 @@ async function dialling(server: net.Server) {
   const bootstrap = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`];
   return started(1, { bootstrap, dialTimeoutsMs: [30_000], handshakeTimeoutMs: 30_000 });
 }
+
+it('neither shares nor saves the addresses of a member that only dials out', async () => {
+  let isSiteClosed = false;
+  const open = await started(1, {}, { isDialOutOnly: () => isSiteClosed });
+  const closed = await started(2, { bootstrap: open.lung.getListenMultiaddrs() });
+  await until('announced', () => open.lung.listPeerAddresses(closed.id).length > 0);
+
+  isSiteClosed = true;
+
+  expect(open.lung.listPeerAddresses(closed.id)).toEqual([]);
+  expect(open.lung.listSelfReportedEndpoints(closed.id)).toEqual([]);
+});

@@ -172,7 +172,7 @@ export class P2pLung implements Lung {
       random,
       this.#options,
       (endpoint) => shouldDialSecond(this.#listOwnEndpoints(), endpoint),
-      (peer) => this.#activeView.has(peer) && (peer === null || dependencies.isDialOutOnly?.(peer) !== true),
+      (peer) => this.#activeView.has(peer) && (peer === null || !this.#isDialOutOnly(peer)),
     );
     for (const address of this.#options.bootstrap) this.#addToAddressBook(address, 'configured');
 
@@ -319,17 +319,21 @@ export class P2pLung implements Lung {
     this.#components?.dialer.handleNetworkRecovery();
   }
 
-  /** Returns the addresses that are known for a member. */
+  /** Returns the addresses that are known for a member. Those of a dial-out-only member are withheld. */
   listPeerAddresses(peer: NodeId): readonly string[] {
-    return this.#addressBook.listPeerAddresses(peer);
+    return this.#isDialOutOnly(peer) ? [] : this.#addressBook.listPeerAddresses(peer);
   }
 
   /**
    * Returns the addresses at which a member has responded, and those that it has announced itself. The peer id at the
-   * end of each address is left out.
+   * end of each address is left out. The list is empty for a dial-out-only member.
    */
   listSelfReportedEndpoints(peer: NodeId): readonly string[] {
-    return this.#addressBook.listSelfReportedEndpoints(peer);
+    return this.#isDialOutOnly(peer) ? [] : this.#addressBook.listSelfReportedEndpoints(peer);
+  }
+
+  #isDialOutOnly(peer: NodeId): boolean {
+    return this.#dependencies.isDialOutOnly?.(peer) === true;
   }
 
   /** Returns the peers to which this node can send gossip directly. */

@@ -9,6 +9,8 @@
  *   jitter. The first response brings the link to that member up.
  * - A URL is probed again after three consecutive failures, or when an unexpected member responds. The URL stays
  *   assigned to its member until the probe shows otherwise.
+ * - A URL of a member that accepts no incoming connections is left alone after a failed probe. One probe in ten minutes
+ *   checks that the URL has no new owner.
  *
  * Missing responses do not take a link down, because the node's failure detector evaluates them. A link goes down only
  * when the member's last URL is forgotten or taken over by another member.
@@ -96,6 +98,8 @@ export class EndpointRegistry {
   readonly #ownUrlRetryCancellers = new Set<() => void>();
   readonly #unreachableLog: UnreachableAddressLog;
   readonly #requesterAttempts = new Map<NodeId, RequesterAttempt>();
+  /** The URL that each member with a reverse channel has last named as its own. */
+  readonly #claimedUrlsByClosedMember = new Map<NodeId, string>();
   #state: 'new' | 'started' | 'stopped' = 'new';
 
   constructor(dependencies: EndpointRegistryDependencies, options: HttpLungTuning, proxies: Proxies) {
@@ -191,6 +195,14 @@ export class EndpointRegistry {
     const reverseChannel = new ReverseChannel(this.#dependencies.clock);
     this.#register(url, 'found', reverseChannel);
     return reverseChannel;
+  }
+
+  /**
+   * Notes the URL that a dial-out-only member has named in a request. Only the member's latest claim counts, and it has
+   * no effect on a URL at which any member has responded.
+   */
+  noteClosedAddress(member: NodeId, url: string): void {
+    if (this.isDialOutOnly(member)) this.#claimedUrlsByClosedMember.set(member, url);
   }
 
   /** Removes the member's reverse channel, if the member has one. */
@@ -293,7 +305,19 @@ export class EndpointRegistry {
 
     if (this.#requesterAttempts.size >= this.#options.maxEndpoints) this.#requesterAttempts.clear();
     this.#requesterAttempts.set(member, { url, attemptedAtMs: nowMs });
-    this.add(url, 'told');
+
+    const knownEndpoint = this.#endpointsByUrl.get(normalizeBaseUrl(url) ?? url);
+    if (knownEndpoint === undefined) this.add(url, 'told');
+    else if (this.#belongsToClosedMember(knownEndpoint)) this.probe(knownEndpoint);
+  }
+
+  /** Returns whether the URL leads to a dial-out-only member, or that member claims so and nothing contradicts it. */
+  #belongsToClosedMember({ url, peer, reverseChannel }: Endpoint): boolean {
+    if (reverseChannel !== null) return false;
+    if (peer !== null) return this.isDialOutOnly(peer);
+    return this.#claimedUrlsByClosedMember
+      .values()
+      .some((claimedUrl) => normalizeBaseUrl(claimedUrl) === url);
   }
 
   /** Finds out now which member responds at the endpoint, unless a probe of the endpoint is already running. */
@@ -371,7 +395,16 @@ export class EndpointRegistry {
       endpoint.isUnconfirmedReport && endpoint.consecutiveFailures >= maxConsecutiveFailures;
     const isExpired = !endpoint.isConfigured && unresponsiveMs >= addressForgetMs;
     if (isFailedReport || isExpired) this.#removeEndpoint(endpoint, 'address forgotten');
+    else if (this.#belongsToClosedMember(endpoint)) this.#suspendProbes(endpoint);
     else this.#scheduleProbe(endpoint);
+  }
+
+  /** Stops hitting the firewall of a closed site. The failure is expected there, so it is not reported. */
+  #suspendProbes(endpoint: Endpoint): void {
+    const { clock } = this.#dependencies;
+    clearProbeTimer(endpoint);
+    endpoint.cancelScheduledProbe = clock.setTimer(this.#options.addressForgetMs, () => this.probe(endpoint));
+    this.#unreachableLog.recordSuccess(endpoint.url);
   }
 
   /** Schedules a probe with exponential backoff, unless a probe is already scheduled or running. */
@@ -506,9 +539,21 @@ export class EndpointRegistry {
     clearProbeTimer(endpoint);
     endpoint.agent.destroy();
     endpoint.reverseChannel?.failAllRequests();
+    if (endpoint.reverseChannel !== null) this.#resumeProbes(parseReverseUrl(endpoint.url));
     this.#endpointsByUrl.delete(endpoint.url);
     this.#unreachableLog.recordSuccess(endpoint.url);
     this.#deactivateEndpoint(endpoint, reason);
+  }
+
+  /** Probes the URLs of a member whose reverse channel is closing, because its site may have opened. */
+  #resumeProbes(member: NodeId): void {
+    const claimedUrl = normalizeBaseUrl(this.#claimedUrlsByClosedMember.get(member) ?? '');
+    this.#claimedUrlsByClosedMember.delete(member);
+
+    for (const endpoint of this.#endpointsByUrl.values()) {
+      const belongsToMember = endpoint.peer === member || endpoint.url === claimedUrl;
+      if (belongsToMember && endpoint.reverseChannel === null) this.probe(endpoint);
+    }
   }
 
   /** Uses the endpoint for all further requests to the peer. */
