@@ -34,12 +34,13 @@ export interface ClusterPlan {
   readonly observer: HostObserver | null;
   /** Whether each host keeps a list of all events that its core emits. */
   readonly keepsEvents: boolean;
+  /** The timeout of a request or poll. The default of 1 s is shorter than the 2 s of a real node. */
+  readonly requestTimeoutMs?: number;
 }
 
 /** How often a host tries to reconnect to a lost peer over the P2P transport. */
 const REDIAL_INTERVAL_MS = 250;
-/** The timeout of a request or poll between two simulated hosts. It is shorter than the 2 s of a real node. */
-const REQUEST_TIMEOUT_MS = 1_000;
+const DEFAULT_REQUEST_TIMEOUT_MS = 1_000;
 
 /** Creates the hosts of a cluster without starting them. */
 export function createHosts(world: World, plan: ClusterPlan): readonly Host[] {
@@ -75,7 +76,7 @@ export function createHosts(world: World, plan: ClusterPlan): readonly Host[] {
       flushMs,
       plantedBugs,
       redialIntervalMs: REDIAL_INTERVAL_MS,
-      timeoutMs: REQUEST_TIMEOUT_MS,
+      timeoutMs: plan.requestTimeoutMs ?? DEFAULT_REQUEST_TIMEOUT_MS,
       driftPpm,
       keepsEvents,
     };

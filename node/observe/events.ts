@@ -15,6 +15,7 @@
 import type { Clock, Logger } from '../ports.ts';
 import type { TimestampedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
+import { LINE_BUSY_REASON } from '../protocol/sync/messages.ts';
 import { guardObserver } from './guard.ts';
 
 export interface EventLogDependencies {
@@ -448,7 +449,7 @@ function formatReconciliation(event: Extract<LatticeEvent, { type: 'reconciliati
 }
 
 function getReconciliationLevel(event: Extract<LatticeEvent, { type: 'reconciliation' }>): LogLevel {
-  if (event.outcome === 'failed') return 'warn';
+  if (event.outcome === 'failed') return event.reason === `refused_${LINE_BUSY_REASON}` ? 'debug' : 'warn';
 
   const wasAlreadyInSync = event.outcome === 'equal' && event.pulled + event.pushed === 0;
   return wasAlreadyInSync ? 'debug' : 'info';

@@ -49,7 +49,7 @@ describe('a request for an acknowledgement that gets no response', () => {
     node.write({ need: 2, timeoutMs: 5_000 }, 2);
 
     expect(node.cancelledExchanges).toEqual(isReplaced ? [node.transfers[0]] : []);
-    expect(node.transfers).toHaveLength(2);
+    expect(node.transfers).toHaveLength(isReplaced ? 2 : 1);
   });
 });
 

@@ -61,7 +61,7 @@ import { validateKey, type SignedRecord, type VerifiedRecord } from './state/rec
 import type { LoadedRecord } from './state/live-records.ts';
 import { VersionVector } from './state/version-vector.ts';
 import type { Session } from './sync/session.ts';
-import { isPush, getMessageRecords, type OfferedRecordsOutcome } from './sync/messages.ts';
+import { isPush, LINE_BUSY_REASON, getMessageRecords, type OfferedRecordsOutcome } from './sync/messages.ts';
 import { needsQuorumMember } from './sync/recovery.ts';
 import { COLLECTED_ROOT } from './sync/tombstone-fetcher.ts';
 import { describeClockProblem, TIED_CLOCKS_MESSAGE } from './upkeep/own-clock.ts';
@@ -711,13 +711,22 @@ export class Core implements ReadView {
 
     const records = getMessageRecords(message);
     const isPushRequest = isPush(message);
+    const serialBeforeMerge = this.#replica.lastSerial;
     // mutation point: merge-request
     const mergeOutcome = this.#mergeAndSpread(records, isPushRequest ? 'push' : 'sync', peer, lung);
     const reportedOutcome = isPushRequest
       ? this.#recovery.withholdAcknowledgementIfRecovering(mergeOutcome, records.length)
       : mergeOutcome;
 
+    // Like gossip, pushes of new records follow the rate of the clients' writes.
+    if (isPushRequest && this.#replica.lastSerial > serialBeforeMerge) this.#rateLimiter.refund(peer);
+
     this.#reconciler.onPeerRoot(peer, message.root);
+    if (!isPushRequest && this.#exchanges.isLineBusy(peer, lung)) {
+      const refusal = { type: 'refused', reason: LINE_BUSY_REASON } as const;
+      this.#step.addEffect({ type: 'send-response', exchange, message: refusal });
+      return;
+    }
     this.#recovery.onRequest(peer, message);
 
     // The response omits records that a session is already sending to the peer. `getOutgoingDots` returns their ids.
@@ -792,6 +801,8 @@ export class Core implements ReadView {
       case 'push':
         this.#gossip.handlePushResponse(peer);
         break;
+      case 'released':
+        break;
       case 'ack':
         this.#gossip.handleAckResponse(peer, lung, message.type === 'transferred' ? message : null);
         break;
@@ -820,6 +831,9 @@ export class Core implements ReadView {
       case 'push':
         // The next session must deliver the records that the push did not.
         this.#gossip.stopPushing(peer);
+        this.#reconciler.markUrgent(peer);
+        break;
+      case 'released':
         this.#reconciler.markUrgent(peer);
         break;
       case 'ack':

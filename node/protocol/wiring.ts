@@ -353,7 +353,9 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       reachability,
       getP2pRttMs: (id) => contact.getLinkHealth(id, 'p2p').rttMs ?? 0,
       exchanges,
-      cancelAckRequest: (id) => {
+      abandonAckRequest: (id) => {
+        if (exchanges.releaseSlowAck(id)) return;
+
         exchanges.abandonAck(id, 'p2p');
         // Over HTTP, the request may have carried the records in place of a push, so anti-entropy must deliver them.
         if (exchanges.abandonAck(id, 'http')) reconciler.markUrgent(id);

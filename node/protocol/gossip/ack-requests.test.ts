@@ -36,7 +36,11 @@ it('repeats refused writes together, and ever more rarely', () => {
 });
 
 function laneOf(writes: readonly (readonly boolean[])[], maxPushBytes: number) {
-  const requests = new AckRequestQueues(() => true, ACK_REQUEST_DEFAULTS);
+  const requests = new AckRequestQueues(
+    () => true,
+    () => undefined,
+    ACK_REQUEST_DEFAULTS,
+  );
   const unused = [...RECORDS];
   writes.forEach(({ length }, request) => requests.enqueue(MEMBER, request, unused.splice(0, length)));
   const refused = new Set<SignedRecord>(RECORDS.filter((_, n) => writes.flat()[n] === true));

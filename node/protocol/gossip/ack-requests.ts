@@ -8,6 +8,9 @@
  * member costs only an occasional request. A request is obsolete when all its writes have succeeded or timed out. A
  * lost request can look like a slow transfer for a long time, so an old, obsolete request gives way to later writes.
  *
+ * A request takes the place of a push, so that no record travels twice. The records of a write that finishes before its
+ * turn in the queue are handed back, because the member may still need a push of them.
+ *
  * A member acknowledges a request only if it accepts all the records in it. After a refusal, the writes of that request
  * are therefore sent one at a time. A write that is refused again moves to a second queue, where it cannot block other
  * writes. A member whose store is full can thus still acknowledge deletes.
@@ -25,11 +28,14 @@ export interface AckRequestLimits {
   readonly canPush: (record: SignedRecord) => boolean;
 }
 
+/** Receives queued records that were not sent to the member, because their writes have finished. */
+export type UnsentRecordsHandler = (member: NodeId, records: readonly SignedRecord[]) => void;
+
 /** The reason why a request was not acknowledged. */
 export type AckRequestFailure =
   /** No valid response arrived. */
   | 'unanswered'
-  /** This node cancelled the request, because it was obsolete or its transport is failing. No pause follows. */
+  /** This node gave up on the request, because it was obsolete or its transport is failing. No pause follows. */
   | 'abandoned'
   /** The member refused this many of the records. */
   | { readonly refused: number };
@@ -74,11 +80,17 @@ interface MemberQueues {
  */
 export class AckRequestQueues {
   readonly #isWritePending: (writeNumber: number) => boolean;
+  readonly #onUnsent: UnsentRecordsHandler;
   readonly #options: AckRequestOptions;
   readonly #queuesByMember = new Map<NodeId, MemberQueues>();
 
   /** @param isWritePending Returns whether the write is still waiting for acknowledgements. */
-  constructor(isWritePending: (writeNumber: number) => boolean, options: AckRequestOptions) {
+  constructor(
+    isWritePending: (writeNumber: number) => boolean,
+    onUnsent: UnsentRecordsHandler,
+    options: AckRequestOptions,
+  ) {
+    this.#onUnsent = onUnsent;
     this.#isWritePending = isWritePending;
     this.#options = options;
   }
@@ -86,7 +98,13 @@ export class AckRequestQueues {
   /** Queues the records of a write for this member. The write is ignored if the member's queues are full. */
   enqueue(member: NodeId, writeNumber: number, records: readonly SignedRecord[]): void {
     const queues = this.#getOrCreateQueues(member);
-    if (queues.bytesSinceCleanup > this.#options.cleanupAfterBytes) this.#removeFinishedWrites(queues);
+    if (queues.bytesSinceCleanup > this.#options.cleanupAfterBytes) {
+      const finishedEntries = queues.mainQueue.entries.filter(
+        (entry) => !this.#isWritePending(entry.writeNumber),
+      );
+      this.#onUnsent(member, [...iterateRecords(finishedEntries)]);
+      this.#removeFinishedWrites(queues);
+    }
 
     const queuedCount = queues.mainQueue.entries.length + queues.refusedQueue.entries.length;
     if (queuedCount + records.length > this.#options.maxQueuedRecords) return;
@@ -100,6 +118,11 @@ export class AckRequestQueues {
       });
       queues.bytesSinceCleanup += record.bytes.length;
     });
+  }
+
+  hasQueuedRecords(member: NodeId): boolean {
+    const queues = this.#queuesByMember.get(member);
+    return queues !== undefined && queues.mainQueue.entries.length + queues.refusedQueue.entries.length > 0;
   }
 
   /**
@@ -116,7 +139,9 @@ export class AckRequestQueues {
       if (now < sourceQueue.pausedUntil) continue;
       const { entries } = sourceQueue;
 
-      this.#dropObsoleteWrites(entries, limits);
+      const droppedRecords = this.#dropObsoleteWrites(entries, limits);
+      if (sourceQueue === queues.mainQueue && droppedRecords.length > 0)
+        this.#onUnsent(member, droppedRecords);
 
       const sendsOneWrite = sourceQueue === queues.mainQueue && entries[0]?.mustBeSentAlone === true;
       const candidates = sendsOneWrite ? entries.slice(0, countRecordsOfFirstWrite(entries)) : entries;
@@ -252,14 +277,18 @@ export class AckRequestQueues {
   /**
    * Drops the writes at the front of a queue that have finished, or whose next record cannot be delivered. A write of
    * the second kind times out, but delays no other write.
+   *
+   * @returns The dropped records.
    */
-  #dropObsoleteWrites(entries: QueuedRecord[], limits: AckRequestLimits): void {
+  #dropObsoleteWrites(entries: QueuedRecord[], limits: AckRequestLimits): readonly SignedRecord[] {
+    const droppedRecords: SignedRecord[] = [];
     while (entries[0] !== undefined) {
       const { writeNumber, record } = entries[0];
-      if (this.#isWritePending(writeNumber) && limits.canPush(record)) return;
+      if (this.#isWritePending(writeNumber) && limits.canPush(record)) break;
 
-      entries.splice(0, countRecordsOfFirstWrite(entries));
+      droppedRecords.push(...iterateRecords(entries.splice(0, countRecordsOfFirstWrite(entries))));
     }
+    return droppedRecords;
   }
 
   /** Pauses the queue, and doubles the length of the next pause. */

@@ -1,4 +1,5 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
+import type { SignedRecord } from '../state/record.ts';
 import { AckRequestQueues } from './ack-requests.ts';
 import { AckTracker } from './acks.ts';
 import { ACK_REQUEST_DEFAULTS } from './options.ts';
@@ -79,14 +80,20 @@ it('wants a signature for every question of a write that needs several', () => {
   expect(acks.isIdle).toBe(true);
 });
 
-it('drops the records of ended writes while a member does not answer', () => {
+it('hands back the records of ended writes while a member does not answer', () => {
   const { write } = make();
   const options = { ...ACK_REQUEST_DEFAULTS, cleanupAfterBytes: 1 };
-  const requests = new AckRequestQueues((request) => request % 2 === 1, options);
+  const unsentRecords: SignedRecord[] = [];
+  const requests = new AckRequestQueues(
+    (request) => request % 2 === 1,
+    (_member, records) => unsentRecords.push(...records),
+    options,
+  );
   const writes = [0, 1, 2, 3].map((request) => write(request, 2, 3));
   writes.forEach((records, request) => requests.enqueue(far.id, request, records));
   expect(requests.startNextRequest(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
   expect(requests.handleSuccess(far.id)).toEqual([1, 3]);
+  expect(unsentRecords).toEqual([writes[0], writes[2]].flat());
 });
 
 it('keeps only the ids of a batch, which may hold large values of other writes', () => {
@@ -106,7 +113,11 @@ it('gives no number to a batch that nobody waits for', () => {
 type Identity = ReturnType<typeof testIdentity>;
 
 function make() {
-  const acks = new AckTracker(1_000, () => 0);
+  const acks = new AckTracker(
+    1_000,
+    () => 0,
+    () => undefined,
+  );
   let sequence = 0;
   const write = (request: number, requiredAcks: number, count = 1) => {
     const records = Array.from({ length: count }, (_, index) =>

@@ -11,7 +11,7 @@ import { always, sometimes } from '../assertions.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { WriteOutcome } from '../inputs-effects.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { AckRequestQueues } from './ack-requests.ts';
+import { AckRequestQueues, type UnsentRecordsHandler } from './ack-requests.ts';
 import { ACK_REQUEST_DEFAULTS, PASSIVE_REQUEST_INTERVAL_MS } from './options.ts';
 import type { SignatureCollection } from './signatures.ts';
 
@@ -89,16 +89,15 @@ export class AckTracker {
   readonly #signaturesByRecord = new Map<RecordId, SignatureCollection>();
   #lastBatchNumber: number;
   readonly #countZones: ZoneCounter;
-  readonly directRequests = new AckRequestQueues(
-    (writeNumber) => this.#pendingWrites.has(writeNumber),
-    ACK_REQUEST_DEFAULTS,
-  );
+  readonly directRequests: AckRequestQueues;
 
   /**
    * @param lastBatchNumber The numbering of batches continues after this number. It should be random, so that
    *   acknowledgements that were meant for an earlier process of this node match no batch.
    */
-  constructor(lastBatchNumber: number, countZones: ZoneCounter) {
+  constructor(lastBatchNumber: number, countZones: ZoneCounter, onUnsent: UnsentRecordsHandler) {
+    const isWritePending = (writeNumber: number): boolean => this.#pendingWrites.has(writeNumber);
+    this.directRequests = new AckRequestQueues(isWritePending, onUnsent, ACK_REQUEST_DEFAULTS);
     this.#countZones = countZones;
     this.#lastBatchNumber = lastBatchNumber;
   }
@@ -114,6 +113,11 @@ export class AckTracker {
    */
   get needsImmediateBatch(): boolean {
     return this.#unpublishedRecords.size > 0 && this.#batchesByNumber.size === 0;
+  }
+
+  /** Returns whether the record belongs to a pending write, and has not been published yet. */
+  isAwaitedAndUnpublished({ id }: RecordReference): boolean {
+    return this.#unpublishedRecords.has(id);
   }
 
   /**

@@ -92,10 +92,10 @@ export interface GossipDependencies {
     /** Sends records to the peer, either as a push or as a request for an acknowledgement. */
     sendRecords(id: NodeId, lung: LungName, records: readonly SignedRecord[], purpose: 'push' | 'ack'): void;
     /** Returns the limits on the records in one request to the peer. */
-    getLimits(id: NodeId, lung: LungName): AckRequestLimits;
+    getDeliveryLimits(id: NodeId, lung: LungName): AckRequestLimits;
   };
-  /** Cancels the request for an acknowledgement that is in flight to the peer. */
-  readonly cancelAckRequest: (id: NodeId) => void;
+  /** Stops waiting for the response to the request for an acknowledgement that is in flight to the peer. */
+  readonly abandonAckRequest: (id: NodeId) => void;
   readonly signAcknowledgement: AcknowledgementSigner;
   /** Returns whether some member may lack this record, according to the state that the member last reported. */
   readonly mayBeMissingElsewhere: (record: SignedRecord) => boolean;
@@ -176,7 +176,9 @@ export class Gossip {
     this.#pushes = new PushQueues(dependencies.step, options.pushes);
 
     const randomBatchNumber = Math.floor(dependencies.rng() * FIRST_BATCH_NUMBER_LIMIT);
-    this.#acks = new AckTracker(randomBatchNumber, dependencies.countZones);
+    this.#acks = new AckTracker(randomBatchNumber, dependencies.countZones, (id, records) =>
+      this.#pushUnsentRecords(id, records),
+    );
     this.#nextReceiptNumber = FIRST_RECEIPT_NUMBER + randomBatchNumber;
     this.#relays = new AckRelay(options.relayBatchingMs);
     this.#hedger = new Hedger(
@@ -227,9 +229,7 @@ export class Gossip {
 
     switch (origin) {
       case 'write':
-        this.#pushes.addToWriteRate(records.length);
-        this.#sendByGossip(records, sender);
-        this.#pushToHttpPeers(records, sender);
+        this.#sendLocalWrites(records);
         break;
       case 'push':
         this.#lastDeliveryAt = now;
@@ -358,23 +358,36 @@ export class Gossip {
     else if (records.length <= this.#options.maxAnnouncedRecords) this.#sendByGossip(records, sender);
   }
 
-  /** Sends the due requests for acknowledgements, and pushes the records to the peers that gossip does not reach. */
-  #pushToHttpPeers(records: readonly SignedRecord[], sender: NodeId | null): void {
-    const { reachability, listPeerIds } = this.#dependencies;
+  /** Gossips the records, sends the due requests for acknowledgements, and queues the pushes. */
+  #sendLocalWrites(records: readonly SignedRecord[]): void {
+    const unawaitedRecords = records.filter((record) => !this.#acks.isAwaitedAndUnpublished(record));
+    this.#pushes.addToWriteRate(records.length);
+    this.#sendByGossip(records, null);
 
     let targetCount = 0;
-    for (const id of listPeerIds()) {
-      const recordsInAckRequest = this.#sendAckRequest(id);
+    for (const id of this.#dependencies.listPeerIds()) {
+      this.#sendAckRequest(id);
+      if (targetCount >= this.#options.maxPushFanout || !this.#needsPushes(id)) continue;
 
-      if (targetCount >= this.#options.maxPushFanout || id === sender) continue;
-      const needsPush = reachability.isServedByHttp(id) && reachability.hasUsableHttpLink(id);
-      if (!needsPush) continue;
-
-      this.#queuePush(id, records, recordsInAckRequest);
+      // The requests for acknowledgements deliver the records that a write waits for.
+      this.#queuePush(id, this.#needsDirectRequests(id) ? unawaitedRecords : records);
       targetCount += 1;
     }
 
     if (targetCount > 0) this.sendDueMessages();
+  }
+
+  #needsPushes(id: NodeId): boolean {
+    const { reachability } = this.#dependencies;
+    return reachability.isServedByHttp(id) && reachability.hasUsableHttpLink(id);
+  }
+
+  /** Pushes the records of writes that have finished before a request for an acknowledgement could carry them. */
+  #pushUnsentRecords(id: NodeId, records: readonly SignedRecord[]): void {
+    if (!this.#needsPushes(id)) return;
+
+    this.#queuePush(id, records);
+    this.#dependencies.step.setTimer('gossip', 0);
   }
 
   /** Sends each member whose response is overdue the records that the member has not confirmed. */
@@ -382,23 +395,17 @@ export class Gossip {
     for (const { member, records } of this.#hedger.takeDueHedges()) {
       if (this.#dependencies.isCountedMember(member)) this.#acks.queueRequestsForRecords(member, records);
 
-      const recordsInAckRequest = this.#sendAckRequest(member);
-      if (this.#canUseHttp(member)) this.#queuePush(member, records, recordsInAckRequest);
+      const recordsInAckRequest = new Set(this.#sendAckRequest(member));
+      const recordsToPush = records.filter((record) => !recordsInAckRequest.has(record));
+      if (this.#canUseHttp(member)) this.#queuePush(member, recordsToPush);
     }
   }
 
-  /** @param recordsInAckRequest A request for an acknowledgement has just delivered these, so they need no push. */
-  #queuePush(
-    id: NodeId,
-    records: readonly SignedRecord[],
-    recordsInAckRequest: readonly SignedRecord[] | null,
-  ): void {
-    const alreadySentRecords = new Set(recordsInAckRequest);
-    const limits = this.#dependencies.exchanges.getLimits(id, 'http');
-    const recordsToPush = records.filter(
-      (record) => limits.canPush(record) && !alreadySentRecords.has(record),
-    );
-    this.#pushes.enqueue(id, recordsToPush);
+  #queuePush(id: NodeId, records: readonly SignedRecord[]): void {
+    if (records.length === 0) return;
+
+    const { canPush } = this.#dependencies.exchanges.getDeliveryLimits(id, 'http');
+    this.#pushes.enqueue(id, records.filter(canPush));
   }
 
   /** Publishes a batch if one is due. Returns the time until the next batch, or Infinity if no records are queued. */
@@ -461,7 +468,9 @@ export class Gossip {
 
   #sendDuePushes(): void {
     const { exchanges } = this.#dependencies;
-    const duePushes = this.#pushes.takeDuePushes((id) => exchanges.getLimits(id, 'http').maxPushBytes);
+    const duePushes = this.#pushes.takeDuePushes(
+      (id) => exchanges.getDeliveryLimits(id, 'http').maxPushBytes,
+    );
     for (const [id, records] of duePushes) this.#sendDirectly(id, 'http', records, 'push');
   }
 
@@ -634,7 +643,7 @@ export class Gossip {
   /** Requests the member's acknowledgements that gossip is no longer expected to bring. This runs in every tick. */
   requestMissingAcks(id: NodeId): void {
     const { step, isCountedMember } = this.#dependencies;
-    if (this.#acks.isIdle || !isCountedMember(id)) return;
+    if (!isCountedMember(id)) return;
 
     this.#acks.queueMissingRequests(id, this.#needsDirectRequests(id) ? Infinity : step.now);
     this.#sendAckRequest(id);
@@ -730,20 +739,20 @@ export class Gossip {
    */
   #sendAckRequest(id: NodeId): readonly SignedRecord[] | null {
     const { step, reachability, exchanges, isCountedMember } = this.#dependencies;
-    if (this.#acks.isIdle || !isCountedMember(id)) return null;
+    const { directRequests } = this.#acks;
+    if (!directRequests.hasQueuedRecords(id) || !isCountedMember(id)) return null;
 
     // A direct request is needed because gossip has brought no acknowledgement, so it prefers the other lung.
     const prefersHttp = this.#canUseHttp(id) && !this.#membersWithHttpFailure.has(id);
     const lung = prefersHttp ? 'http' : reachability.chooseLung(id);
     if (lung === null) return null;
 
-    const { directRequests } = this.#acks;
     if (directRequests.isBlockedByObsoleteRequest(id, step.now)) {
-      this.#dependencies.cancelAckRequest(id);
+      this.#dependencies.abandonAckRequest(id);
       directRequests.handleFailure(id, step.now, 'abandoned');
     }
 
-    const records = directRequests.startNextRequest(id, step.now, exchanges.getLimits(id, lung));
+    const records = directRequests.startNextRequest(id, step.now, exchanges.getDeliveryLimits(id, lung));
     if (records !== null) this.#sendDirectly(id, lung, records, 'ack');
     return records;
   }

@@ -189,9 +189,10 @@ export interface PushQueueOptions extends SendPauseOptions {
 
 const PUSH_QUEUE_DEFAULTS: PushQueueOptions = {
   maxBatchBytes: 524_288,
-  // This value is an estimate.
-  maxRecordsWithoutPause: 30,
-  pausePerRecordMs: 15,
+  // As for gossip, there is no pause up to about 100 writes per second. Only the responses pace the pushes then.
+  maxRecordsWithoutPause: 110,
+  // The pause is about 50 ms at 200 writes per second, and reaches its limit at 500.
+  pausePerRecordMs: 0.5,
   // This value is an estimate.
   pausePerOverloadPointMs: 1_000,
   maxPauseMs: 200,
@@ -258,8 +259,8 @@ export interface AckRequestOptions {
   /** The limit of that doubling. The default is 2000 ms. */
   readonly maxRetryDelayMs: number;
   /**
-   * A request for which no write waits any more is cancelled at this age, if it delays a later write. The default is
-   * 4000 ms, which is just below the default time limit of a write. A lower value wastes more transfers on a slow line.
+   * A request for which no write waits any more gives way at this age, if it delays a later write. The default is
+   * 4000 ms, which is just below the default time limit of a write. A lower value wastes more transfers.
    */
   readonly maxObsoleteRequestAgeMs: number;
 }

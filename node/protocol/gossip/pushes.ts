@@ -7,7 +7,7 @@
  * by anti-entropy (the comparison and repair of two nodes' states).
  *
  * Regardless of its size, a push costs both nodes a request, and costs the receiver a flush to disk. A node therefore
- * pauses between two pushes while the cluster has many writes, or while the node is short of processor time.
+ * also pauses between pushes while the cluster has many writes, or while the node is short of processor time.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';

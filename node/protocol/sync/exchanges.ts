@@ -16,6 +16,7 @@ import type { TransferLimits, UnwantedRecords } from './transfer-limits.ts';
 import { AdaptivePageSize, type PayloadSize, type SizeFailure } from './page-size.ts';
 import { getMessageRecords, type SyncResponse, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
+import { UploadMeter } from './upload-meter.ts';
 
 /** Why a request was sent. */
 export type RequestPurpose =
@@ -25,6 +26,8 @@ export type RequestPurpose =
   | { readonly kind: 'push' }
   /** The request obtains an acknowledgement for a write that must be stored on several members. */
   | { readonly kind: 'ack' }
+  /** The request was for an acknowledgement that is no longer needed, but its records are still on their way. */
+  | { readonly kind: 'released' }
   /** The request belongs to a round that decides conditional writes. */
   | { readonly kind: 'vote'; readonly round: number }
   /** The request fetches records whose bytes the local store has lost. */
@@ -53,6 +56,7 @@ export interface SyncExchangesDependencies {
 export class Exchanges {
   readonly #dependencies: SyncExchangesDependencies;
   readonly #pageSizes = new Map<NodeId, Readonly<Record<LungName, AdaptivePageSize>>>();
+  readonly #uploadMeters = new Map<NodeId, UploadMeter>();
   readonly #pendingById = new Map<number, PendingExchange>();
   #nextExchangeId = 1;
 
@@ -62,10 +66,12 @@ export class Exchanges {
 
   addPeer(id: NodeId): void {
     this.#pageSizes.set(id, { p2p: new AdaptivePageSize(), http: new AdaptivePageSize() });
+    this.#uploadMeters.set(id, new UploadMeter());
   }
 
   forget(id: NodeId): void {
     this.#pageSizes.delete(id);
+    this.#uploadMeters.delete(id);
   }
 
   sendRequest(peer: NodeId, lung: LungName, message: SyncRequest, purpose: RequestPurpose): void {
@@ -73,7 +79,10 @@ export class Exchanges {
     const exchangeId = this.#nextExchangeId;
     this.#nextExchangeId += 1;
 
-    this.#pendingById.set(exchangeId, { ...purpose, peer, lung, requestPayload: measurePayload(message) });
+    const requestPayload = measurePayload(message);
+    this.#pendingById.set(exchangeId, { ...purpose, peer, lung, requestPayload });
+    if (purpose.kind === 'push' || purpose.kind === 'ack')
+      this.#findUploadMeter(peer, lung)?.onStart(exchangeId, requestPayload.bytes, step.now);
     // mutation point: ask-peer
     step.addEffect({ type: 'send-request', peer, lung, exchange: exchangeId, message });
   }
@@ -103,7 +112,7 @@ export class Exchanges {
     lung: LungName,
     response: SyncResponse,
   ): PendingExchange | null {
-    const exchange = this.#removePending(exchangeId);
+    const exchange = this.#removePending(exchangeId, true);
     if (exchange === null) return null;
 
     const pageSize = this.#pageSizes.get(peer)?.[lung];
@@ -113,7 +122,7 @@ export class Exchanges {
 
   /** Ends an exchange that has failed. Returns the exchange, or null if it had already ended or was abandoned. */
   onFailure(exchangeId: number, peer: NodeId, lung: LungName, failure: SizeFailure): PendingExchange | null {
-    const exchange = this.#removePending(exchangeId);
+    const exchange = this.#removePending(exchangeId, false);
     if (exchange === null) return null;
 
     const { step } = this.#dependencies;
@@ -135,7 +144,7 @@ export class Exchanges {
   abandonAck(peer: NodeId, lung: LungName): boolean {
     for (const [exchangeId, exchange] of this.#pendingById) {
       if (exchange.kind === 'ack' && exchange.peer === peer && exchange.lung === lung) {
-        this.#pendingById.delete(exchangeId);
+        this.#removePending(exchangeId, false);
         this.#dependencies.step.addEffect({ type: 'cancel-request', lung, exchange: exchangeId });
         return true;
       }
@@ -144,11 +153,43 @@ export class Exchanges {
   }
 
   /**
+   * Stops waiting for the peer's acknowledgement over HTTP, but lets the request finish, if it is a slow upload. Only
+   * one request to a peer is released at a time, because a lost request occupies a connection for long.
+   *
+   * @returns Whether a request was released.
+   */
+  releaseSlowAck(peer: NodeId): boolean {
+    const exchangesWithPeer = [...this.#pendingById].filter(([, exchange]) => exchange.peer === peer);
+    if (exchangesWithPeer.some(([, { kind }]) => kind === 'released')) return false;
+
+    for (const [exchangeId, exchange] of exchangesWithPeer) {
+      if (exchange.kind !== 'ack' || this.#uploadMeters.get(peer)?.isSlow(exchangeId) !== true) continue;
+
+      this.#pendingById.set(exchangeId, { ...exchange, kind: 'released' });
+      return true;
+    }
+    return false;
+  }
+
+  /** Returns whether new records are slowly travelling to the peer, so that a session would send them again. */
+  isLineBusy(peer: NodeId, lung: LungName): boolean {
+    return this.#findUploadMeter(peer, lung)?.isLineBusy(this.#dependencies.step.now) ?? false;
+  }
+
+  /** Returns the limits on the new records in one push or one request for an acknowledgement. */
+  getDeliveryLimits(id: NodeId, lung: LungName): Pick<TransferLimits, 'maxPushBytes' | 'canPush'> {
+    const { maxPushBytes, canPush } = this.getLimits(id, lung);
+    const maxUploadBytes = this.#findUploadMeter(id, lung)?.getMaxBytes(this.#dependencies.step.now);
+    return { maxPushBytes: Math.min(maxPushBytes, maxUploadBytes ?? Infinity), canPush };
+  }
+
+  /**
    * Call this when a lung reaches the peer again after an outage. The failures during the outage then no longer count
    * as a sign that the messages were too large.
    */
   onLungRecovered(id: NodeId, lung: LungName): void {
     this.#pageSizes.get(id)?.[lung].onLungRecovered();
+    this.#findUploadMeter(id, lung)?.onLungRecovered();
   }
 
   /** Returns a live view of the limits for exchanges with this peer. Each access returns the current value. */
@@ -172,9 +213,16 @@ export class Exchanges {
     };
   }
 
-  #removePending(exchangeId: number): PendingExchange | null {
-    const exchange = this.#pendingById.get(exchangeId) ?? null;
+  #findUploadMeter(peer: NodeId, lung: LungName): UploadMeter | undefined {
+    return lung === 'http' ? this.#uploadMeters.get(peer) : undefined;
+  }
+
+  #removePending(exchangeId: number, hasSucceeded: boolean): PendingExchange | null {
+    const exchange = this.#pendingById.get(exchangeId);
+    if (exchange === undefined) return null;
+
     this.#pendingById.delete(exchangeId);
+    this.#uploadMeters.get(exchange.peer)?.onEnd(exchangeId, hasSucceeded, this.#dependencies.step.now);
     return exchange;
   }
 }

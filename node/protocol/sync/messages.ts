@@ -35,6 +35,9 @@ export const MAX_PULL_BYTES = 3_670_016;
  */
 export const MAX_PUSH_BYTES = 524_288;
 
+/** The reason for refusing a session's request while the responder is slowly uploading records to the requester. */
+export const LINE_BUSY_REASON = 'line_busy';
+
 /** A subtree of the Merkle trie. */
 export interface Subtree {
   /** The path from the root to the subtree, in hex digits. The empty string stands for the whole trie. */

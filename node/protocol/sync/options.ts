@@ -403,3 +403,18 @@ export const MAX_REPORTED_DISPUTE_KEYS = 10;
 export const MAX_REJECTED_BYTES = 262_144;
 /** Overwrites up to this size are always sent, because they are cheap to send. An estimate. */
 export const SMALL_OVERWRITE_BYTES = 1_024;
+
+// ── upload-meter.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+export const UPLOAD_LIMITS = {
+  /** A smaller upload mostly measures the round trip, and a second copy of it costs little. */
+  minMeasuredBytes: MIN_SHARED_LINK_CAPACITY_BYTES,
+  /** An upload that is expected to take longer than this is slow. A session would begin after about this time. */
+  slowAfterMs: SYNC_DEFAULTS.deliveryMs,
+  /** This is well below the 10 s for which the HTTP lung lets an upload be silent. */
+  targetDurationMs: 4_000,
+  /** An estimate. A lower value starts with small uploads more often. */
+  measurementLifetimeMs: 10_000,
+  /** The longest time for which slow uploads postpone anti-entropy. In this time, 128 kbit/s carry about 1 MB. */
+  maxBusyMs: 60_000,
+} as const;

@@ -48,4 +48,10 @@ export class RateLimiter {
     bucket.updatedAt = now;
     return availableTokens >= 1;
   }
+
+  /** Returns the token of a request that has turned out to cost its sender as much as this node. */
+  refund(id: NodeId): void {
+    const bucket = this.#buckets.get(id);
+    if (bucket !== undefined) bucket.tokens += 1;
+  }
 }

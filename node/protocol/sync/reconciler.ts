@@ -369,7 +369,7 @@ export class Reconciler {
   }
 
   startSessionIfDue(id: NodeId): void {
-    const { step, replica, reach, recovery, onDifferentRoot } = this.#dependencies;
+    const { step, replica, reach, recovery, exchanges, onDifferentRoot } = this.#dependencies;
     const peer = this.#peers.get(id);
     if (peer === undefined || !recovery.hasMemberList) return;
 
@@ -382,7 +382,8 @@ export class Reconciler {
     onDifferentRoot(peer.isUrgent ? Infinity : step.now - peer.rootsDifferSince);
 
     const lung = reach.chooseLung(id);
-    const plan = lung === null ? null : this.#planSessionIfDue(peer, peer.rootsDifferSince);
+    const canStart = lung !== null && !exchanges.isLineBusy(id, lung);
+    const plan = canStart ? this.#planSessionIfDue(peer, peer.rootsDifferSince) : null;
     const task = plan === null ? null : this.#chooseTask(peer);
     if (lung === null || plan === null || task === null) {
       peer.waitingForPeerSince = null;
