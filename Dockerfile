@@ -61,9 +61,11 @@ FROM bare AS started
 RUN export NODE_COMPILE_CACHE=/tmp/compiled AETHEL_STATE_DIR=/tmp/state; \
     export AETHEL_HTTP_HOST=127.0.0.1 AETHEL_P2P_LISTEN=/ip4/127.0.0.1/tcp/0; \
     node aethel-node.mjs keygen --out /tmp/cluster.key && export AETHEL_CLUSTER_KEY_FILE=/tmp/cluster.key; \
+    files_of_keygen=$(find /tmp/compiled -type f | wc -l); \
     node aethel-node.mjs > /tmp/log & \
     for i in $(seq 300); do if grep -q 'LATTICE READY' /tmp/log; then break; fi; sleep 0.1; done; \
-    kill "$!" && wait "$!" && chmod -R a+rX /tmp/compiled && test -n "$(ls /tmp/compiled)"
+    kill "$!" && wait "$!" && chmod -R a+rX /tmp/compiled \
+    && test "$(find /tmp/compiled -type f | wc -l)" -gt "$files_of_keygen"
 
 FROM bare AS node
 # `npm run release` sets these.

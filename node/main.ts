@@ -20,7 +20,7 @@
  * To learn how the parts of a node fit together, read app/node-assembly.ts and ports.ts next.
  */
 import { exitOnStopSignal, setSignalHandlers } from './app/signals.ts';
-import { enableCompileCache } from 'node:module';
+import { enableCompileCache, flushCompileCache } from 'node:module';
 import { setRunningTimeTimeout } from './system/timers.ts';
 import { crash } from './app/crash.ts';
 import { computeMaxClientConnections, findDescriptorShortage } from './system/descriptors.ts';
@@ -157,6 +157,8 @@ async function runNode(): Promise<void> {
   process.on('disconnect', () => requestShutdown('the parent process has exited'));
 
   await node.start();
+  // Node writes the compile cache only when a process exits normally, and `endProcess` may bypass that.
+  flushCompileCache();
 }
 
 /** Loads and checks the configuration. If the node cannot start with it, reports the problem and returns null. */
