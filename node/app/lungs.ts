@@ -20,8 +20,8 @@ import { RestartingLung } from '../runtime/restarting-lung.ts';
 import { HostResolver } from '../system/network/host-resolver.ts';
 import { systemClock as clock } from '../system/clock.ts';
 
-/** The delay before a failed start of the P2P lung is retried. */
-const P2P_RETRY_DELAY_MS = 5_000;
+/** The delays before a failed start of the P2P lung is retried. A taken port is often free again within seconds. */
+const P2P_RETRY_DELAYS = { minRetryDelayMs: 500, maxRetryDelayMs: 5_000 };
 /** The length of the random id that distinguishes this process from any other process with the same identity. */
 const INSTANCE_ID_BYTES = 16;
 
@@ -136,7 +136,7 @@ export function createLungs(config: Config, dependencies: LungsDependencies): Lu
   const p2p = config.p2p.enabled
     ? new RestartingLung(
         { createLung: createP2pLung, clock, onRetryFinished: dependencies.onP2pRetryFinished },
-        { name: 'p2p', retryDelayMs: P2P_RETRY_DELAY_MS },
+        { name: 'p2p', ...P2P_RETRY_DELAYS },
       )
     : null;
 

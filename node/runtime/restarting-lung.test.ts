@@ -42,15 +42,15 @@ describe('a restarting lung', () => {
         clock,
         onRetryFinished: (error) => tries.push(error),
       },
-      { name: 'p2p', retryDelayMs: 5_000 },
+      { name: 'p2p', minRetryDelayMs: 400, maxRetryDelayMs: 5_000 },
     );
     restarting.addAddress('/ip4/127.0.0.1/tcp/1');
     await expect(restarting.start(() => {})).rejects.toBe(taken);
     expect(restarting.isStarted).toBe(false);
 
-    expect(await fire()).toEqual([5_000]);
+    expect(await fire()).toEqual([400]);
     expect(tries).toEqual([taken]);
-    expect(await fire()).toEqual([5_000]);
+    expect(await fire()).toEqual([500]);
     expect(tries).toEqual([taken, null]);
     expect(restarting.isStarted).toBe(true);
     expect(restarting.current).toBe(lungs[2]);
@@ -59,6 +59,19 @@ describe('a restarting lung', () => {
     restarting.perform({ type: 'publish', bytes: new Uint8Array(1) });
     expect(lungs[2]?.performed).toHaveLength(1);
     expect(await fire()).toEqual([]);
+  });
+
+  it('lengthens its pauses only up to the limit', async () => {
+    const { clock, fire } = manualClock();
+    const restarting = new RestartingLung(
+      { createLung: () => new FailingLung(new Error('no')), clock, onRetryFinished: () => {} },
+      { name: 'p2p', minRetryDelayMs: 400, maxRetryDelayMs: 600 },
+    );
+    await expect(restarting.start(() => {})).rejects.toThrow('no');
+
+    const pausesMs = [await fire(), await fire(), await fire(), await fire()];
+
+    expect(pausesMs.flat()).toEqual([400, 500, 600, 600]);
   });
 
   it('ends its attempts when it is stopped', async () => {
@@ -70,7 +83,7 @@ describe('a restarting lung', () => {
     };
     const restarting = new RestartingLung(
       { createLung, clock, onRetryFinished: () => {} },
-      { name: 'p2p', retryDelayMs: 10 },
+      { name: 'p2p', minRetryDelayMs: 10, maxRetryDelayMs: 10 },
     );
     await expect(restarting.start(() => {})).rejects.toThrow('no');
     await restarting.stop();

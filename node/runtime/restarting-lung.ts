@@ -21,12 +21,16 @@ export interface RestartingLungDependencies<L extends Lung> {
 export interface RestartingLungOptions {
   readonly name: LungName;
   /**
-   * The pause between two attempts. Default 5000 ms. An attempt is cheap: it tries to listen on a port, and the lung's
-   * libraries are imported only once.
+   * The pause after the first attempt. Each further pause is longer by `BACKOFF_FACTOR`. An attempt is cheap: it tries
+   * to listen on a port, and the lung's libraries are imported only once.
    */
-  readonly retryDelayMs: number;
+  readonly minRetryDelayMs: number;
+  /** The longest pause between two attempts. */
+  readonly maxRetryDelayMs: number;
 }
 
+/** With this factor, a pause is about a quarter of the time for which the lung has been failing. */
+const BACKOFF_FACTOR = 1.25;
 const MAX_REMEMBERED_ADDRESSES = 1_024;
 
 /** A lung that is created and started again until a start succeeds. */
@@ -47,11 +51,13 @@ export class RestartingLung<L extends Lung> implements Lung {
   #isStarted = false;
   #isStopped = false;
   #cancelRetry: (() => void) | null = null;
+  #retryDelayMs: number;
 
   constructor(dependencies: RestartingLungDependencies<L>, options: RestartingLungOptions) {
     this.name = options.name;
     this.#dependencies = dependencies;
     this.#options = options;
+    this.#retryDelayMs = options.minRetryDelayMs;
     this.#lung = dependencies.createLung();
   }
 
@@ -105,9 +111,10 @@ export class RestartingLung<L extends Lung> implements Lung {
   #scheduleRetry(): void {
     if (this.#isStopped) return;
 
-    this.#cancelRetry = this.#dependencies.clock.setTimer(this.#options.retryDelayMs, () => {
+    this.#cancelRetry = this.#dependencies.clock.setTimer(this.#retryDelayMs, () => {
       void this.#retry();
     });
+    this.#retryDelayMs = Math.min(this.#retryDelayMs * BACKOFF_FACTOR, this.#options.maxRetryDelayMs);
   }
 
   async #retry(): Promise<void> {

@@ -1,4 +1,4 @@
-# The reason for the second lung: libp2p fails to start. The node tries again every 5 s.
+# The reason for the second lung: libp2p fails to start. The node keeps trying, with pauses of at most 5 s.
 name: p2p-start
 hypothesis: 'takes the P2P port of a starting node: it logs that, serves over HTTP both ways, then gets P2P'
 steps:
