@@ -59,7 +59,8 @@ async function readSocketTable(cluster: ManagedCluster, nodeName: string): Promi
   if (cluster.backend === 'processes') return readFile('/proc/net/tcp', 'utf8');
 
   const container = cluster.nodes.find((node) => node.name === nodeName);
-  const socketTable = await container?.runInside('cat /proc/net/tcp');
+  // The sidecar shares the node's network, and its open shell is much cheaper than a new process in the container.
+  const socketTable = await container?.sidecar.runScript('cat "$1"', '/proc/net/tcp');
   return socketTable ?? '';
 }
 

@@ -61,7 +61,7 @@ const MAX_INITIAL_NODES = 20;
 const GROWTH_BATCH_SIZE = 5;
 
 /** Without these settings, Docker would run a container's first health check only after five seconds. */
-const EARLY_HEALTH_CHECKS = { start_period: '60s', start_interval: '500ms' };
+const EARLY_HEALTH_CHECKS = { start_period: '60s', start_interval: '1s' };
 
 /** The name, in docker-compose.yml, of the volume on which the nodes store their state. */
 const STATE_VOLUME = 'state';

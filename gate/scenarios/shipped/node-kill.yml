@@ -4,8 +4,8 @@ hypothesis: 'kills a node, then one that is cut off: the others continue, and no
 # The budget for noticing the kill is 300 ms.
 status-every: 80ms
 steps:
-  - { kill: first, after: 500ms, for: 1500ms }
+  - { kill: first, after: 200ms, for: 1500ms }
   # This node has writes that no other node has. The driver writes once more just before the kill.
-  - { isolate: second, after: 0ms, for: 2500ms }
-  - { kill: second, at: 2s, for: 100ms }
+  - { isolate: second, after: 0ms, for: 2s }
+  - { kill: second, at: 1500ms, for: 100ms }
 claims: { budgets: true }

@@ -4,5 +4,5 @@ hypothesis: 'cuts P2P of one node: HTTP takes over in both directions, P2P comes
 # This chapter measures the failover.
 status-every: 100ms
 steps:
-  - { isolate: first, ports: [p2p], at: 500ms, for: 3s }
+  - { isolate: first, ports: [p2p], at: 200ms, for: 1500ms }
 claims: { recovery: budget }

@@ -16,12 +16,32 @@ import type { ConnectivitySnapshot } from '../../run/reachability.ts';
 /** Each wait lasts this much longer than the checkers' limit, so that the history proves that the limit was missed. */
 const LIMIT_MARGIN_MS = 1_000;
 
+/** On five nodes, this is the lab's own write to each node, and two more from each node's client. */
+const MIN_FACTS_DURING_FAULT = 15;
+/** Slow clients prolong a fault only until it has lasted this long. */
+const MAX_PROLONGED_FAULT_MS = 3_000;
+
 /** Waits until every node reports its expected mode, and a new write of that node has reached every reachable node. */
 export async function waitForNodesToReact(context: GateContext): Promise<void> {
   const waits = context.members.map((member) =>
     waitForExpectedMode(context, member).then(() => writeAndWaitForDelivery(context, member)),
   );
   await Promise.all(waits);
+}
+
+/**
+ * Waits until the nodes have acknowledged enough writes under a fault. The clients slow down on a busy machine, so a
+ * short fault could otherwise end before they have tested it.
+ *
+ * @param completeAt When the whole fault was in effect.
+ */
+export async function waitForWritesDuringFault(context: GateContext, completeAt: number): Promise<void> {
+  const { facts, history } = context;
+  const hasEnoughWrites = (): boolean =>
+    facts.facts.filter(({ invokedAt }) => invokedAt > completeAt).length >= MIN_FACTS_DURING_FAULT;
+
+  const remainingMs = completeAt + MAX_PROLONGED_FAULT_MS - history.now();
+  if (remainingMs > 0) await tryWaitUntil(context, hasEnoughWrites, remainingMs);
 }
 
 async function waitForExpectedMode(context: GateContext, member: Member): Promise<void> {

@@ -32,20 +32,16 @@ import { modeTrafficChecker, privateTrafficChecker } from './checkers/traffic.ts
 import { measureActiveFault, measureHealedFault, waitUntilKillIsNoticed } from './measurements.ts';
 import type { MeasuredFault } from './measurements.ts';
 import { ReactionObserver } from './reaction-observer.ts';
+import { waitForWritesDuringFault } from './reaction-wait.ts';
 import { OptInClaim, ScenarioSettings } from '../../model/settings.ts';
 import { getOrCreateContext } from '../../run/context.ts';
-import {
-  waitForMoreWrites,
-  waitUntilOrThrow,
-  waitForFactsOnAllNodes,
-  writeNewFacts,
-} from '../../run/steps.ts';
+import { waitUntilOrThrow, waitForFactsOnAllNodes, writeNewFacts } from '../../run/steps.ts';
 import type { GateContext } from '../../run/context.ts';
 
 const RETURN_TO_P2P_LIMIT_MS = 60_000;
 /**
- * After the last recovery, the clients continue for this long, and then for a few more writes. That reveals a cluster
- * that fails again soon after recovering.
+ * After the last recovery, the clients continue for this long, and then each node gets one more write. That reveals a
+ * cluster that fails again soon after recovering.
  */
 const COOL_DOWN_MS = 2_000;
 
@@ -110,6 +106,8 @@ class LungClients implements WorkloadClients {
   readonly #reactionObserver: ReactionObserver;
   /** The claims of the current scenario. */
   #claims: RunClaims;
+  /** The time of the latest recovery, or null before the first. */
+  #recoveredAt: number | null = null;
 
   constructor(context: GateContext, claims: RunClaims) {
     this.#context = context;
@@ -124,7 +122,7 @@ class LungClients implements WorkloadClients {
   }
 
   start(): Promise<void> {
-    return waitForMoreWrites(this.#context, this.#context.members);
+    return this.#replicateNewWrites();
   }
 
   /** Prepares for a fault that is about to be injected, and returns the callbacks for its later phases. */
@@ -149,6 +147,7 @@ class LungClients implements WorkloadClients {
 
         await waitForFaultDuration();
         await reactionHooks.onActive();
+        if (isAlone() && spec.kind === 'partition') await waitForWritesDuringFault(context, completeAt);
         if (isAlone()) measureActiveFault(context, activeFault);
       },
       onHealed: async (healedAt) => {
@@ -163,9 +162,18 @@ class LungClients implements WorkloadClients {
   }
 
   async coolDown(): Promise<void> {
-    await this.#context.time.wait(COOL_DOWN_MS, this.#context.signal);
+    const { history, signal, time } = this.#context;
+    const elapsedMs = history.now() - (this.#recoveredAt ?? history.now());
+    await time.wait(Math.max(0, COOL_DOWN_MS - elapsedMs), signal);
+
     await this.#waitForAllP2pLinks();
-    await waitForMoreWrites(this.#context, this.#context.members);
+    await this.#replicateNewWrites();
+  }
+
+  /** Writes a new key to each node, and waits until all nodes have these writes and the earlier ones. */
+  async #replicateNewWrites(): Promise<void> {
+    const newWrites = await writeNewFacts(this.#context, this.#context.members);
+    await waitForFactsOnAllNodes(this.#context, newWrites);
   }
 
   /** Waits until the cluster has recovered, and records how long that took. */
@@ -193,6 +201,7 @@ class LungClients implements WorkloadClients {
       LAB_EVENTS.mark.createOp('recovered'),
       Math.max(allOnP2pAt, writesReplicatedAt),
     );
+    this.#recoveredAt = recoveredAt;
     context.recordMeasurement({
       what: RECOVERY_MEASUREMENT,
       from: healedAt,
