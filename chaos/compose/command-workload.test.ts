@@ -1,4 +1,4 @@
-/** Real commands as workloads, evaluated by the checker `assertions`. */
+/** Real commands as workloads, evaluated by the checker `assertions`. The tests mostly wait, so they overlap. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { jest } from '@jest/globals';
@@ -19,7 +19,7 @@ const WRONG_TOTAL =
   '<failure message="expected:&lt;1&gt; but was:&lt;2&gt;"><![CDATA[in cart.js]]></failure>';
 const RESET = '<failure>read ECONNRESET</failure>';
 
-it('fails for a named assertion, at the time at which the command began', async () => {
+it.concurrent('fails for a named assertion, at the time at which the command began', async () => {
   const { finding, failedCallStart } = await runSuite(PRINT_ORDER, { assertion: '^ASSERTION' });
   expect(finding).toMatchObject({
     verdict: 'fail',
@@ -27,7 +27,7 @@ it('fails for a named assertion, at the time at which the command began', async 
   });
 });
 
-it('is undecided about an unnamed assertion, and says how to name it', async () => {
+it.concurrent('is undecided about an unnamed assertion, and says how to name it', async () => {
   const { finding } = await runSuite(PRINT_ORDER, {});
   expect(finding?.verdict).toBe('unknown');
   expect(finding?.detail).toMatch(/exists 2 times.*--assertion.*--expected-error/);
@@ -47,17 +47,17 @@ it.each([
   expect(finding?.violations[0]?.what).toContain('the value is undefined');
 });
 
-it('passes for an expected error', async () => {
+it.concurrent('passes for an expected error', async () => {
   const { finding } = await runSuite(PRINT_ORDER, { 'expected-error': 'exists' });
   expect(finding?.verdict).toBe('pass');
 });
 
-it('ignores an assertion that fails while the project is starting', async () => {
+it.concurrent('ignores an assertion that fails while the project is starting', async () => {
   const { finding } = await runSuite(PRINT_ORDER, { assertion: 'exists' }, 'starting');
   expect(finding?.verdict).toBe('pass');
 });
 
-it.each([
+it.concurrent.each([
   [
     [RESET, WRONG_TOTAL],
     ['an assertion of the command failed: exit code 1: test 1 | expected:<1> but was:<2>'],
@@ -70,12 +70,12 @@ it.each([
   expect(finding?.violations.map(({ what }) => what)).toEqual(violations);
 });
 
-it('ignores a JUnit report that the failed command has not written', async () => {
+it.concurrent('ignores a JUnit report that the failed command has not written', async () => {
   const { finding } = await runSuite("console.error('read ECONNRESET')", { junit: 'stale.xml' });
   expect(finding?.verdict).toBe('pass');
 });
 
-it.each([
+it.concurrent.each([
   [[RESET, WRONG_TOTAL], 'fail'],
   [[RESET, RESET], 'pass'],
   [[RESET, '<failure'], 'unknown'],
@@ -88,14 +88,14 @@ it.each([
   expect(finding?.verdict).toBe(verdict);
 });
 
-it.each([
+it.concurrent.each([
   [{}, 'unknown'],
   [{ 'expected-error': '^exit code 1$' }, 'pass'],
 ])('with %j, the verdict on a command that fails silently is %s', async (fields, verdict) => {
   expect((await runSuite('', fields)).finding?.verdict).toBe(verdict);
 });
 
-it.each([
+it.concurrent.each([
   ['a status', 'assert.equal(response.status, 201);', 'pass'],
   ['an amount', 'assert.equal(response.total, 201);', 'unknown'],
 ])('reads in the source code that 500 is %s', async (_meaning, statement, verdict) => {
@@ -108,7 +108,7 @@ it.each([
   expect((await runSuite(test, {})).finding?.verdict).toBe(verdict);
 });
 
-it.each([
+it.concurrent.each([
   ["throw new Error('the shop responded with the status 503');", 'pass'],
   ["fetch('http://127.0.0.1:1');", 'pass'],
   ["fetch('http://127.0.0.1:1').catch(console.error);", 'pass'],
@@ -122,7 +122,7 @@ it.each([
   );
 });
 
-it('does not excuse a command whose first failures are cut off', async () => {
+it.concurrent('does not excuse a command whose first failures are cut off', async () => {
   const { finding } = await runSuite(
     "console.error(`${'x'.repeat(999)}\\n`.repeat(9000), 'read ECONNRESET')",
     {},
@@ -130,7 +130,7 @@ it('does not excuse a command whose first failures are cut off', async () => {
   expect(finding).toMatchObject({ verdict: 'unknown', detail: expect.stringContaining('too long') });
 });
 
-it('refuses the fields of a command without a command', async () => {
+it.concurrent('refuses the fields of a command without a command', async () => {
   const fields = { command: undefined, steady: { connect: true }, junit: 'junit.xml' };
   await expect(runSuite('', fields)).rejects.toThrow('junit: applies only to a command');
 });

@@ -51,7 +51,8 @@ async function asProgram(port: number): Promise<Front> {
   const child = spawn(process.execPath, [...PROXY_NODE_FLAGS, PROGRAM], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
-  cleanUps.push(() => child.kill());
+  // The program ends with its input. Unlike a signal, that lets it write the compile cache for the next test.
+  cleanUps.push(() => child.stdin.end());
   const remote = new RemoteProxy(child.stdin, child.stdout);
   const listen = await findFreePort();
   const route = { id: '', port, listen, sources: [HOST] };

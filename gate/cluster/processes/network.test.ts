@@ -212,6 +212,9 @@ describe('a partition of links', () => {
   it('is not in force where a link holds what nobody asked for', async () => {
     const cut = faultOn(line.proxy, isolateNode(['node1', 'node2'], 'node1'));
     await cut.inject(UNPROBED);
+    // Without traffic, the proof would wait for some.
+    (await line.dial()).socket.write('swallowed');
+    await eventually(() => line.proxy.counts.bytes > 0);
     line.proxy.impose({ reset: true });
     const { checks } = await cut.collectEvidence(UNPROBED);
     expect(checks[0]).toEqual({ claim: '1 links are affected, and no others', holds: false });
