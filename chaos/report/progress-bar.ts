@@ -3,6 +3,7 @@
  * The library cli-progress draws the bar, and progress.ts supplies its state.
  */
 import cliProgress from 'cli-progress';
+import { formatDuration } from '../core/util/duration.ts';
 import type { OutputStream } from '../core/util/terminal.ts';
 
 /** What the bar shows at one moment. */
@@ -24,9 +25,6 @@ const FRAMES_PER_SECOND = 2;
 
 /** The estimate of the remaining time is rough, so it is rounded up to a multiple of this many seconds. */
 const ROUNDING_STEP_SECONDS = 5;
-
-/** A remaining time of at least this many seconds is shown in minutes. */
-const MINUTES_THRESHOLD_SECONDS = 120;
 
 export class ProgressBar {
   readonly #multiBar: cliProgress.MultiBar;
@@ -77,5 +75,5 @@ export class ProgressBar {
 function formatRemainingTime(remainingMs: number): string {
   const stepCount = Math.max(1, Math.ceil(remainingMs / 1000 / ROUNDING_STEP_SECONDS));
   const seconds = stepCount * ROUNDING_STEP_SECONDS;
-  return seconds < MINUTES_THRESHOLD_SECONDS ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+  return formatDuration(seconds * 1_000, 'rough');
 }

@@ -23,6 +23,15 @@ it.each([
   expect(formatDuration(1_234, format)).toBe(text);
 });
 
+it.each([
+  ['clock', 119_000, '119 s'],
+  ['clock', 125_000, '2:05'],
+  ['rough', 119_000, '119 s'],
+  ['rough', 170_000, '3 min'],
+] as const)('shows minutes from two minutes on: as %s, %d ms is %s', (format, durationMs, text) => {
+  expect(formatDuration(durationMs, format)).toBe(text);
+});
+
 it.each([null, Infinity])('formats %s as never', (durationMs) => {
   expect(formatDuration(durationMs)).toBe('never');
 });

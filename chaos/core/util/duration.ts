@@ -3,6 +3,9 @@
 const MS_PER_UNIT = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 const DURATION_PATTERN = /^(\d{1,7}(?:\.\d{1,3})?)([a-z]+)$/;
 
+/** From this duration on, the formats `clock` and `rough` show minutes. */
+const MINUTES_THRESHOLD_SECONDS = 120;
+
 const FORMATS = {
   /** `1234 ms` */
   milliseconds: (ms: number) => `${Math.round(ms)} ms`,
@@ -10,6 +13,11 @@ const FORMATS = {
   tenths: (ms: number) => `${(ms / 1_000).toFixed(1)} s`,
   /** `1 s` */
   seconds: (ms: number) => `${Math.round(ms / 1_000)} s`,
+  /** `12 s` or `2:05` */
+  clock: (ms: number) =>
+    formatWithMinutes(ms, (s) => `${Math.floor(s / 60)}:${String(s % 60).padStart(2, '0')}`),
+  /** `12 s` or `2 min` */
+  rough: (ms: number) => formatWithMinutes(ms, (s) => `${Math.round(s / 60)} min`),
   /** `1.234s`, as in a scenario or a target file */
   file: (ms: number) => `${ms / 1_000}s`,
 };
@@ -27,4 +35,9 @@ export function formatDuration(
   format: keyof typeof FORMATS = 'milliseconds',
 ): string {
   return durationMs !== null && Number.isFinite(durationMs) ? FORMATS[format](durationMs) : 'never';
+}
+
+function formatWithMinutes(durationMs: number, formatLongDuration: (seconds: number) => string): string {
+  const seconds = Math.round(durationMs / 1_000);
+  return Math.abs(seconds) < MINUTES_THRESHOLD_SECONDS ? `${seconds} s` : formatLongDuration(seconds);
 }

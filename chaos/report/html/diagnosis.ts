@@ -3,6 +3,7 @@
  * the nodes and their connections, the errors of the clients' calls, and the lines that each node has logged since the
  * first fault.
  */
+import { formatDuration } from '../../core/util/duration.ts';
 import { TEST_PROCESS } from '../../core/link.ts';
 import type { Diagnosis } from '../../core/run/results.ts';
 import { renderBilingual } from './bilingual-text.ts';
@@ -10,7 +11,6 @@ import { CHARACTER_WIDTH, renderInBothLayouts, shortenNodeName } from './chart-l
 import type { ChartLayout } from './chart-layout.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { formatElapsedTime } from './time-scale.ts';
 
 /** The top left corner and the width of a node's box. All coordinates and sizes in this file are in SVG pixels. */
 interface Box {
@@ -85,7 +85,7 @@ function renderMessageList(
     ({ text, at: firstSeenAt, times: count, frame }) =>
       html`<li>
         <button type="button" class="jump plain" data-at="${firstSeenAt}">
-          ${formatElapsedTime(firstSeenAt)}
+          ${formatDuration(firstSeenAt, 'clock')}
         </button>
         ${count} ×
         <code>${text}</code>${frame === undefined ? null : html`<br /><code>at ${frame}</code>`}

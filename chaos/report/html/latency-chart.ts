@@ -3,18 +3,13 @@
  * nodes. The x axis is the time of the write, and the y axis is its latency on a logarithmic scale. All coordinates and
  * sizes are in SVG pixels.
  */
+import { formatDuration } from '../../core/util/duration.ts';
 import type { FaultBand, Timeline } from '../timeline.ts';
 import type { ChartLayout } from './chart-layout.ts';
 import { computeBandWidth } from './timeline-chart.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import {
-  clamp,
-  formatElapsedTime,
-  roundCoordinate,
-  computeTickTimes,
-  createTimeScale,
-} from './time-scale.ts';
+import { clamp, roundCoordinate, computeTickTimes, createTimeScale } from './time-scale.ts';
 import type { TimeScale } from './time-scale.ts';
 import { renderBilingualSvg } from './bilingual-text.ts';
 
@@ -55,7 +50,7 @@ interface ChartPoint {
 export function renderLatencyChart(timeline: Timeline, budgetMs: number, layout: ChartLayout): Markup {
   const scale = createTimeScale(timeline.from, timeline.to, layout.plotLeft, layout.plotRight);
   const timeLabels = computeTickTimes(scale).map(
-    (time) => html`<text x="${scale.toX(time)}" y="${TIME_LABEL_Y}">${formatElapsedTime(time)}</text>`,
+    (time) => html`<text x="${scale.toX(time)}" y="${TIME_LABEL_Y}">${formatDuration(time, 'clock')}</text>`,
   );
   const gridLines = GRID_LINE_LATENCIES_MS.map((latencyMs) => renderGridLine(latencyMs, scale));
   const faultBands = timeline.bands.map((band) => renderFaultBand(band, scale));

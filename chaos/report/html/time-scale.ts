@@ -1,8 +1,7 @@
 /**
- * Maps the times of a run to x coordinates on the charts of an HTML report, and chooses and formats the labels of the
- * time axis. Times are in ms, and coordinates are in SVG pixels.
+ * Maps the times of a run to x coordinates on the charts of an HTML report, and chooses the ticks of the time axis.
+ * Times are in ms, and coordinates are in SVG pixels.
  */
-import { formatDuration } from '../../core/util/duration.ts';
 
 /** A linear mapping from a period of time to a range of x coordinates. */
 export interface TimeScale {
@@ -54,9 +53,6 @@ const TICK_INTERVALS_MS = TICK_INTERVALS_SECONDS.map((seconds) => seconds * 1_00
 /** Two ticks of the time axis are at least this far apart, in SVG pixels. */
 const MIN_TICK_DISTANCE = 56;
 
-/** Times of at least this many seconds are shown as minutes and seconds. */
-const MINUTES_THRESHOLD_SECONDS = 120;
-
 /** Returns the times within the scale at which the time axis has a tick. They are multiples of a round interval. */
 export function computeTickTimes(scale: TimeScale): readonly number[] {
   const durationMs = scale.endTime - scale.startTime;
@@ -80,14 +76,4 @@ export function roundCoordinate(coordinate: number): number {
 /** Limits a value to the range from `min` to `max`. */
 export function clamp(value: number, min: number, max: number): number {
   return Math.min(Math.max(value, min), max);
-}
-
-/** Formats a time since the start of the run, for example as `12 s` or, from two minutes on, as `2:05`. */
-export function formatElapsedTime(elapsedMs: number): string {
-  const totalSeconds = Math.round(elapsedMs / 1000);
-  if (Math.abs(totalSeconds) < MINUTES_THRESHOLD_SECONDS) return formatDuration(elapsedMs, 'seconds');
-
-  const minutes = Math.floor(totalSeconds / 60);
-  const paddedSeconds = String(totalSeconds % 60).padStart(2, '0');
-  return `${minutes}:${paddedSeconds}`;
 }

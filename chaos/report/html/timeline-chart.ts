@@ -5,6 +5,7 @@
  * the outcome of its latest read. Faults are shaded bands on top of the rows, and events are labelled vertical lines
  * called marks. All coordinates and sizes are in SVG pixels.
  */
+import { formatDuration } from '../../core/util/duration.ts';
 import { hash } from 'node:crypto';
 import type { FaultBand, TimelineMark, TimelineStrip, Timeline } from '../timeline.ts';
 import type { RecordedChapter } from '../../core/run/results.ts';
@@ -20,13 +21,7 @@ import { CHARACTER_WIDTH, renderInBothLayouts, shortenNodeName } from './chart-l
 import type { ChartLayout } from './chart-layout.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import {
-  clamp,
-  formatElapsedTime,
-  roundCoordinate,
-  createTimeScale,
-  computeTickTimes,
-} from './time-scale.ts';
+import { clamp, roundCoordinate, createTimeScale, computeTickTimes } from './time-scale.ts';
 import type { TimeScale } from './time-scale.ts';
 
 // The plot area leaves room for the labels of marks at the top, and for the labels of the time axis at the bottom.
@@ -264,7 +259,7 @@ function renderTimeAxis(scale: TimeScale, plotBottom: number): Markup {
     return html`<line x1="${x}" x2="${x}" y1="${GRID_LINE_TOP}" y2="${plotBottom}" /><text
         x="${x}"
         y="${labelY}"
-        >${formatElapsedTime(time)}</text
+        >${formatDuration(time, 'clock')}</text
       >`;
   });
   return html`<g class="axis">${ticks}</g>`;
@@ -424,8 +419,8 @@ export function computeBandWidth(band: FaultBand, scale: TimeScale): number {
 
 function formatBandTooltip({ label, from, to, nodes }: FaultBand, translations: Translations): string {
   const nodeList = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`;
-  const endText = to === null ? '…' : formatElapsedTime(to);
-  return `${formatInBothLanguages(label, translations)}${nodeList} (${formatElapsedTime(from)} – ${endText})`;
+  const endText = to === null ? '…' : formatDuration(to, 'clock');
+  return `${formatInBothLanguages(label, translations)}${nodeList} (${formatDuration(from, 'clock')} – ${endText})`;
 }
 
 /** Returns the number of characters of a label in English or in Portuguese, whichever is longer. */
