@@ -39,6 +39,8 @@ export interface Measurement {
   readonly ms: number;
   /** The longest acceptable duration (see "Budgets" in docs/DESIGN.md), or null if there is no limit. */
   readonly budgetMs: number | null;
+  /** The duration above which a check fails, if the target tolerates more than `budgetMs`. */
+  readonly limitMs?: number | undefined;
   /** The number of the repetition to which the measurement belongs, if a run measures the same thing repeatedly. */
   readonly round: number;
 }

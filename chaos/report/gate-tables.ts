@@ -438,6 +438,8 @@ interface TimeSample {
   readonly durationMs: number;
   /** The longest allowed duration, or null if there is no limit. */
   readonly budgetMs: number | null;
+  /** The duration above which a check fails, if that is more than the budget. */
+  readonly limitMs: number | undefined;
 }
 
 /** Creates the table that compares each series of measured durations with its budget (its time limit). */
@@ -452,17 +454,31 @@ function createTimesTable(gate: CompletedGate, countedAttempts: readonly GateAtt
       seriesName: getSeriesName(measurement.what),
       durationMs: measurement.ms ?? Infinity,
       budgetMs: measurement.budgetMs,
+      limitMs: measurement.limitMs,
     }));
   });
   const samplesBySeries = Map.groupBy(
     samples,
-    ({ scenarioCell, seriesName, budgetMs }) => `${scenarioCell.text} ${seriesName} ${budgetMs}`,
+    ({ scenarioCell, seriesName, budgetMs, limitMs }) =>
+      `${scenarioCell.text} ${seriesName} ${budgetMs} ${limitMs}`,
   );
 
+  const hasLimits = samples.some(({ limitMs }) => limitMs !== undefined);
   const timesTable: ReportTable = {
     title: 'Measured times and budgets',
-    header: toCells('scenario', 'what', 'median', 'slowest', 'budget', 'met'),
-    rows: Array.from(samplesBySeries.values(), createTimesRow),
+    header: toCells(
+      'scenario',
+      'what',
+      'median',
+      'slowest',
+      'budget',
+      'met',
+      ...(hasLimits ? ['limit'] : []),
+    ),
+    rows: Array.from(samplesBySeries.values(), (series) => [
+      ...createTimesRow(series),
+      ...(hasLimits ? [createLimitCell(series)] : []),
+    ]),
   };
 
   // The target's description of how budgets are enforced is shown only for real nodes.
@@ -471,7 +487,12 @@ function createTimesTable(gate: CompletedGate, countedAttempts: readonly GateAtt
   return { ...timesTable, note: budgetsDescription };
 }
 
-/** Creates the row for one series. All its samples have the same scenario, name and budget. */
+function createLimitCell([sample]: readonly TimeSample[]): TableCell {
+  const limitMs = sample?.limitMs ?? sample?.budgetMs ?? null;
+  return { text: limitMs === null ? '' : formatDuration(limitMs) };
+}
+
+/** Creates the row for one series. All its samples have the same scenario, name, budget and limit. */
 function createTimesRow(samples: readonly TimeSample[]): readonly TableCell[] {
   const seriesName = samples[0]?.seriesName ?? '';
   const budgetMs = samples[0]?.budgetMs ?? null;

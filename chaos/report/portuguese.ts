@@ -102,6 +102,7 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   budget: 'meta',
   'no budget': 'sem meta',
   met: 'cumprida',
+  limit: 'limite',
   never: 'nunca',
   'longest time without a successful write or probe': 'maior intervalo sem escrita ou sonda bem-sucedida',
   'fault {id} healed → all nodes are ready and serve as before':

@@ -12,6 +12,7 @@ import { ConvergenceMeter } from './convergence-meter.ts';
 import { type LocalProcess, startCpuSampling } from './cpu-sampler.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';
+import { computeMeasurementLimitMs } from './measurement-limit.ts';
 import type { Member, OtherCaller } from './member.ts';
 import { LATTICE_EVENTS } from '../model/observations.ts';
 import { StatusObserver } from './observer.ts';
@@ -112,8 +113,17 @@ function createContext(runContext: RunContext, schedule: Schedule): GateContext 
   const convergenceMeter = new ConvergenceMeter({ ...runContext, observer, facts }, nodeNames);
   convergenceMeter.start();
 
+  const recordMeasurement: RunContext['recordMeasurement'] = (measurement) => {
+    const { budgetMs } = measurement;
+    if (budgetMs === null) return runContext.recordMeasurement(measurement);
+
+    const limitMs = computeMeasurementLimitMs({ ...measurement, budgetMs }, reachability, nodeNames);
+    runContext.recordMeasurement(limitMs === budgetMs ? measurement : { ...measurement, limitMs });
+  };
+
   return {
     ...clientDependencies,
+    recordMeasurement,
     reachability,
     clock,
     sampledProcesses,

@@ -91,6 +91,8 @@ export const LAB_EVENTS = {
       ms: DurationMs.nullable(),
       /** The longest duration that the scenario allows, or null if there is no budget. */
       budgetMs: DurationMs.nullable(),
+      /** The duration above which a check fails, if the target tolerates more than `budgetMs`. */
+      limitMs: DurationMs.optional(),
       /**
        * Set if `budgetMs` is the exact limit even for real nodes. Otherwise they get more time than simulated nodes.
        */

@@ -142,6 +142,12 @@ it('shows the slowest recovery, even if its scenario sets no budget', async () =
   );
 });
 
+it('shows the limit that applied beside a budget that was missed', async () => {
+  const measurements = [{ what: 'failover', from: 0, ms: 1_700, budgetMs: 1_500, limitMs: 4_500, round: 0 }];
+  const { text } = await gateOf({ a: [{ ...PASS, measurements }] });
+  expect(text).toMatch(/ budget +met +limit\na +failover +1700 ms +1700 ms +1500 ms +0\/1 +4500 ms$/m);
+});
+
 it.each([
   [{ backend: 'processes' }, true],
   [{ backend: 'simulated' }, false],

@@ -56,8 +56,8 @@ export class HistoryEvaluator {
 
     if (LAB_EVENTS.measured.is(op)) {
       // A history stores an infinite duration as null, because JSON has no Infinity.
-      const { what, from, ms, budgetMs, round } = op.value;
-      this.measurements.push({ what, from, ms: ms ?? Infinity, budgetMs, round });
+      const { ms, isStrict: _isStrict, ...otherFields } = op.value;
+      this.measurements.push({ ...otherFields, ms: ms ?? Infinity });
     }
   }
 

@@ -36,6 +36,8 @@ const Measurement = z.strictObject({
   ms: Milliseconds.nullable(),
   /** The longest duration that the scenario allows, or null if there is no budget. */
   budgetMs: Milliseconds.nullable(),
+  /** The duration above which a check fails, if the target tolerates more than `budgetMs`. */
+  limitMs: Milliseconds.optional(),
   /** The steps of a scenario may be repeated in several rounds. This is the round of the measurement. */
   round: Count,
 });

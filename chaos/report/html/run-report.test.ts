@@ -121,6 +121,15 @@ describe('report.html', () => {
   });
 });
 
+it('shows the limit that applied to a measured time', () => {
+  const measurements = [{ what: 'failover', from: 0, ms: 1_700, budgetMs: 1_500, limitMs: 4_500, round: 0 }];
+  const results = { ...sampleResults(), measurements };
+
+  const page = renderRunReport({ results, evidence: { version: 1, proofs: [] }, timeline: sampleTimeline() });
+
+  expect(page).toMatch(/≤ 1500 ms<\/td>\s*<td class="number">≤ 4500 ms/);
+});
+
 function report(): string {
   const text = renderRunReport({
     results: sampleResults(),

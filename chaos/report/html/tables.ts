@@ -50,6 +50,7 @@ export function renderMeasurementsTable(results: RunResults, target: TargetTexts
             <th>${renderBilingual('measured', 'medido')}</th>
             <th class="number">${renderBilingual('took', 'levou')}</th>
             <th class="number">${renderBilingual('budget', 'meta')}</th>
+            ${hasLimits(results) ? html`<th class="number">${renderBilingual('limit', 'limite')}</th>` : null}
             <td class="bar"></td>
             <td></td>
           </tr>
@@ -68,16 +69,25 @@ function renderMeasurementRow(
   results: RunResults,
   translations: Translations,
 ): Markup {
-  const { what: description, ms: durationMs, budgetMs, round } = measurement;
+  const { what: description, ms: durationMs, budgetMs, limitMs = budgetMs, round } = measurement;
   return html`<tr>
     ${results.chapters === undefined ? null : html`<td>${findScenarioAt(results, measurement.from)}</td>`}
     ${results.rounds > 1 ? html`<td>${round}</td>` : null}
     <td>${renderTranslated(description, translations)}</td>
     <td class="number">${formatMilliseconds(durationMs)}</td>
-    <td class="number">${budgetMs === null ? null : `≤ ${formatMilliseconds(budgetMs)}`}</td>
+    ${renderUpperBoundCell(budgetMs)} ${hasLimits(results) ? renderUpperBoundCell(limitMs) : null}
     <td class="bar">${renderBudgetBar(durationMs, budgetMs)}</td>
     <td>${renderBudgetStatus(durationMs, budgetMs, results)}</td>
   </tr>`;
+}
+
+/** Returns whether the target has tolerated more than the budget for any measured time. */
+function hasLimits({ measurements }: RunResults): boolean {
+  return measurements.some(({ limitMs }) => limitMs !== undefined);
+}
+
+function renderUpperBoundCell(boundMs: number | null): Markup {
+  return html`<td class="number">${boundMs === null ? null : `≤ ${formatMilliseconds(boundMs)}`}</td>`;
 }
 
 function renderOmittedNote(count: number): Markup {

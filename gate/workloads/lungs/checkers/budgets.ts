@@ -19,6 +19,7 @@ import type {
 } from 'aethel-chaos/plugin';
 import { formatDuration } from '../../../../chaos/core/util/duration.ts';
 import { RECOVERY_MEASUREMENT } from '../../../model/budgets.ts';
+import { computeMeasurementLimitMs } from '../../../run/measurement-limit.ts';
 import { Reachability } from '../../../run/reachability.ts';
 import { UnstarvedClock } from '../../../run/unstarved-clock.ts';
 
@@ -119,21 +120,8 @@ class BudgetsCheckerState implements CheckerState {
       );
     }
 
-    const limitMs = this.#reachability.computeLimitMs(budgetMs) + this.#computeExtraTimeMs(measurement);
+    const limitMs = computeMeasurementLimitMs(measurement, this.#reachability, this.#nodeNames);
     return this.#clock.exceedsLimit(from, from + durationMs, limitMs);
-  }
-
-  /**
-   * Returns the extra time that is allowed for a recovery. A node that has repeatedly lost its P2P transport
-   * deliberately waits longer before it uses P2P again.
-   */
-  #computeExtraTimeMs(measurement: BudgetedMeasurement): number {
-    if (measurement.what !== RECOVERY_MEASUREMENT) return 0;
-
-    const extraDelaysMs = this.#nodeNames.map((node) =>
-      this.#reachability.computeExtraFailbackDelayMs(node, measurement.from),
-    );
-    return Math.max(0, ...extraDelaysMs);
   }
 }
 
