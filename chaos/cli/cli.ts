@@ -277,7 +277,7 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   gate: {
     description:
       "run a target's resilience gate: the scenarios that every change must pass (default command)",
-    options: [...RUN_OPTION_NAMES, 'full', 'verbose', 'shard', 'failFast', 'allowSkip'],
+    options: [...RUN_OPTION_NAMES, 'full', 'verbose', 'shard', 'jobs', 'failFast', 'allowSkip'],
     createCommand: createGateCommand,
   },
   'run [scenario]': {
@@ -344,9 +344,16 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     createCommand: createSweepCommand,
   },
   'merge <directories...>': {
-    description: "combine the results of a sweep's shards into one report and one verdict",
-    options: ['memory', 'results'],
-    createCommand: ({ results, memory }, directories) => ({ command: 'merge', directories, results, memory }),
+    description: 'combine the shards of a gate or a sweep into one report and one verdict',
+    options: ['target', 'cluster', 'memory', 'results'],
+    createCommand: (values, directories) => ({
+      command: 'merge',
+      directories,
+      target: chooseTarget(values),
+      backend: values.cluster ?? 'containers',
+      results: values.results,
+      memory: values.memory,
+    }),
   },
   'replay <run>': {
     description: 'repeat a run: same scenario, backend, nodes and seed',
@@ -539,6 +546,7 @@ function createGateCommand(values: OptionValues, _args: readonly string[], seed:
     failFast: values.failFast,
     allowSkip: values.allowSkip,
     shard: values.shard,
+    jobs: values.jobs,
     verbose: values.verbose,
   };
 }

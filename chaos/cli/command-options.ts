@@ -61,6 +61,8 @@ export interface RunCommand extends CommonRunOptions {
 /** Runs the target's gate, which is the set of scenarios that every change must pass. */
 export interface GateCommand extends CommonRunOptions, GateFlags {
   readonly command: 'gate';
+  /** How many shards run side by side. By default, this depends on the machine's cores. */
+  readonly jobs?: number | undefined;
   readonly scope: GateScope;
   readonly verbose?: boolean | undefined;
 }
@@ -94,8 +96,8 @@ export interface SweepCommand
   readonly outputDirectory: string;
 }
 
-/** Combines the results of a sweep's shards. */
-export interface MergeCommand {
+/** Combines the results of the shards of a gate or a sweep. Only a gate needs `target` and `backend`. */
+export interface MergeCommand extends Pick<CommonRunOptions, 'target' | 'backend'> {
   readonly command: 'merge';
   /** The directories of the shards, or directories that contain them. */
   readonly directories: readonly string[];

@@ -27,14 +27,18 @@ import { cleanUpAbandonedRuns } from './clean.ts';
 import { packEvidence, runVerifyCommand } from '../pack/commands.ts';
 import type { CompletedGate, RunResults } from '../core/run/results.ts';
 import { toSafeLine, printRunResults, printShrinkOutcome } from '../report/text.ts';
-import { createGateRunOptions, planGateRuns } from '../core/run/gate.ts';
+import { chooseJobCount, runShardsSideBySide } from './gate-jobs.ts';
+import { findGateShards, mergeGateShards } from '../core/run/gate-merge.ts';
+import type { GateShard } from '../core/run/gate-merge.ts';
+import { hasPreliminarySimulation } from '../core/run/gate-shards.ts';
+import { createGateRunOptions, planGateRuns, stopsLaterGate } from '../core/run/gate.ts';
 import type { GateOptions } from '../core/run/gate.ts';
 import { readReplayOptions } from '../core/run/replay.ts';
 import type { GateEntry, Target } from '../core/target.ts';
 import { findRun, makeRunDirectory, createRunId, readResults } from '../core/run/run-directory.ts';
 import { createRunSchedule } from '../core/run/run.ts';
 import type { ProgressOptions } from '../report/progress.ts';
-import { shouldStopAfterPreliminaryGate, runAndReport, runGateAndReport } from '../report/reporting.ts';
+import { reportMergedGate, runAndReport, runGateAndReport } from '../report/reporting.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { listFailedCheckers } from '../core/run/results.ts';
 import { shrinkRun } from '../search/confirm/run-shrinker.ts';
@@ -162,11 +166,29 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
   if (scenarioCount === 0)
     throw new UsageError('this shard has no scenario to run; use a smaller count in --shard');
 
+  const jobCount = await chooseJobCount(command, target);
   print(describeGatePlan(command, scenarioCount));
-  const failedSimulation = await runGateInSimulatorFirst(options);
-  const { results, directory } = failedSimulation ?? (await runGateAndReport(options));
+  if (jobCount > 1) {
+    const shards = await runShardsSideBySide(command, target, jobCount, { signal, print });
+    return performGateMerge(shards, command, target);
+  }
 
-  // This adds fields to the document that the option --json prints.
+  const failedSimulation = await runGateInSimulatorFirst(options);
+  return concludeGate(failedSimulation ?? (await runGateAndReport(options)));
+}
+
+async function performGateMerge(
+  shards: readonly GateShard[],
+  { backend, results }: GateCommand | MergeCommand,
+  target: Target,
+): Promise<number> {
+  const gate = mergeGateShards(shards, { target, backend, resultsDirectory: path.resolve(results) });
+  await reportMergedGate(gate, target);
+  return concludeGate(gate);
+}
+
+/** Adds the gate's results to the document that the option --json prints, and returns the exit code. */
+function concludeGate({ results, directory }: CompletedGate): number {
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
 }
@@ -178,9 +200,7 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
  * @returns the result of the simulated gate if it has failed or was interrupted, or null if the real gate should run
  */
 async function runGateInSimulatorFirst(options: ProgressOptions): Promise<CompletedGate | null> {
-  const isAlreadySimulated = options.backend === 'simulated';
-  const canSimulate = options.target.backends?.includes('simulated') === true;
-  if (isAlreadySimulated || !canSimulate) return null;
+  if (!hasPreliminarySimulation(options.target, options.backend)) return null;
 
   // A missing Docker engine should be reported now, and not only after the simulation.
   if (options.backend === 'containers') await connectEngine();
@@ -194,7 +214,7 @@ async function runGateInSimulatorFirst(options: ProgressOptions): Promise<Comple
     allowSkip: allScenarioNames,
     isPreliminary: true,
   });
-  return shouldStopAfterPreliminaryGate(simulatedGate) ? simulatedGate : null;
+  return stopsLaterGate(simulatedGate.results) ? simulatedGate : null;
 }
 
 function describeGatePlan({ backend, scope }: GateCommand, scenarioCount: number): string {
@@ -338,7 +358,13 @@ async function performSweep(command: SweepCommand, signal: AbortSignal): Promise
   return EXIT_CODES[signal.aborted ? 'interrupted' : sweepResult.verdict];
 }
 
-function performMerge({ directories, results, memory }: MergeCommand): number {
+async function performMerge(command: MergeCommand): Promise<number> {
+  const gateShards = findGateShards(command.directories);
+  if (gateShards.length === 0) return performSweepMerge(command);
+  return performGateMerge(gateShards, command, await loadTargetForCommand(command));
+}
+
+function performSweepMerge({ directories, results, memory }: MergeCommand): number {
   const summary = mergeSummaries(readShardSummaries(directories));
   if (memory !== undefined) SweepMemory.update(memory, summary.trials);
   const directory = makeRunDirectory(path.resolve(results), `merge-${createRunId()}`);

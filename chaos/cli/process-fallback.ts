@@ -18,8 +18,8 @@ export async function runWithProcessFallback(
   command: Command,
   perform: (command: Command) => Promise<number>,
 ): Promise<number> {
-  const hasBackendOption = 'backend' in command;
-  if (!hasBackendOption || isEngineRequired()) return perform(command);
+  const startsNodes = 'backend' in command && command.command !== 'merge';
+  if (!startsNodes || isEngineRequired()) return perform(command);
 
   const supportsProcesses = await canRunOnProcesses(command.target);
   if (!supportsProcesses) return perform(command);

@@ -52,6 +52,13 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly hasOnlyGeneratedData?: boolean;
   /** The backends in which the target can run. Default: only `containers`. */
   readonly backends?: readonly LabBackend[];
+  /** Allows the gate to run several clusters at once on one machine. By default, it runs one at a time. */
+  readonly sideBySide?: {
+    /** The gate runs one cluster for each so many processor cores, unless the user passes `--jobs`. */
+    readonly coresPerCluster: number;
+    /** Does the work that the clusters must not do at the same time, such as building their images. */
+    prepare(backend: LabBackend, reportProgress: (line: string) => void, signal: AbortSignal): Promise<void>;
+  };
   /** The smallest number of nodes that a user may request. Default: 1. */
   readonly minNodes?: number;
   /**
@@ -139,6 +146,11 @@ export interface GateEntry {
   readonly backend?: LabBackend;
   /** True if the entry also belongs to the quick gate, which is a short selection from the full gate. */
   readonly isInQuickGate?: boolean;
+  /**
+   * How long the entry takes in each backend, with its share of the start and the end of its cluster. `--shard` is
+   * balanced with these times. Default: a guess from the scenario's steps.
+   */
+  readonly measuredDurationsMs?: Readonly<Partial<Record<LabBackend, number | undefined>>>;
 }
 
 /** Lists the entries of a target's gate that run in this backend. */

@@ -187,7 +187,7 @@ async function evaluateGate(
 
   // An inconclusive run that was repeated does not count, because its repetition counts instead.
   const countedRuns = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
-  checkNoDuplicateRuns(countedRuns.map(({ scenario }) => scenario));
+  checkNoDuplicateRuns(countedRuns.flatMap(listRunParts));
 
   const packedScenarios = countedRuns.flatMap(listRunScenarios).map(({ name }) => name);
   const requiredScenarios = listGateEntries(target, gate.backend).map(({ scenario }) => scenario.name);
@@ -195,6 +195,11 @@ async function evaluateGate(
   // The declared scope alone is not trusted: the pack must really contain all required scenarios and their faults.
   const isWholeGate = missingScenarios.length === 0 && !runs.some(hasOmittedFaults) && scope !== 'quick';
   return { runs, missing: missingScenarios, isWholeGate, scope };
+}
+
+/** Names what a run has tested. Shards may divide the chapters of one cluster among several runs of the same name. */
+function listRunParts({ scenario, chapters }: GateRunEntry): readonly string[] {
+  return chapters?.map(({ name }) => `${scenario} (${name})`) ?? [scenario];
 }
 
 /** Checks that the pack has one directory for each run of the gate, and no other directory. */

@@ -6,10 +6,9 @@
  * rate of scenarios per second would not work: the rate is unknown until the first scenario ends, and some scenarios
  * take ten times as long as others.
  */
-import { getStepEndMs, groupStepsByRound } from '../core/nemesis/schedule.ts';
+import { guessScenarioDurationMs, TYPICAL_DURATIONS_MS } from '../core/run/duration-guess.ts';
 import { createGateRunOptions } from '../core/run/gate.ts';
 import type { GateOptions, PlannedRun } from '../core/run/gate.ts';
-import { createRunSchedule } from '../core/run/run.ts';
 import type { GateEntry } from '../core/target.ts';
 
 /**
@@ -17,15 +16,6 @@ import type { GateEntry } from '../core/target.ts';
  * the clean-up. A gate consists of several runs, each with a cluster of its own.
  */
 type Phase = 'start' | GateEntry | 'end';
-
-/**
- * The typical durations of a run's start, of its end, and of the overhead of one round. They were measured with five
- * containers on two cores.
- *
- * A round is a group of a scenario's steps, followed by a recovery. Its overhead consists of verifying the faults and
- * waiting for that recovery.
- */
-const TYPICAL_DURATIONS_MS = { start: 12_000, end: 10_000, round: 4_000 };
 
 /**
  * The sums of guessed and of real durations both start at this value. Their ratio therefore starts at 1, and a single
@@ -111,26 +101,10 @@ export class RemainingTimeEstimator {
   #guessDurationMs(phase: Phase): number {
     if (typeof phase === 'string') return TYPICAL_DURATIONS_MS[phase];
 
-    const guessMs = this.#scenarioGuessesMs.get(phase) ?? guessScenarioDurationMs(phase, this.#options);
+    const guessMs =
+      this.#scenarioGuessesMs.get(phase) ??
+      guessScenarioDurationMs(createGateRunOptions(phase, this.#options));
     this.#scenarioGuessesMs.set(phase, guessMs);
     return guessMs;
-  }
-}
-
-/** Guesses a scenario's duration from its schedule. Each round lasts until its last step ends, plus an overhead. */
-function guessScenarioDurationMs(entry: GateEntry, options: GateOptions): number {
-  try {
-    const runOptions = createGateRunOptions(entry, options);
-    const rounds = groupStepsByRound(createRunSchedule(runOptions));
-
-    let durationMs = 0;
-    for (const steps of rounds) {
-      const lastStepEndMs = Math.max(0, ...steps.map(getStepEndMs));
-      durationMs += lastStepEndMs + TYPICAL_DURATIONS_MS.round;
-    }
-    return durationMs;
-  } catch {
-    // A scenario whose schedule cannot be created ends at once. Its run reports the error, so it is ignored here.
-    return 0;
   }
 }

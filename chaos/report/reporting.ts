@@ -10,13 +10,15 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { formatDuration } from '../core/util/duration.ts';
 import type { Op } from '../core/history/op.ts';
-import { runGate } from '../core/run/gate.ts';
+import { readHistory } from '../core/history/reader.ts';
+import { runGate, stopsLaterGate } from '../core/run/gate.ts';
 import { listRunScenarios } from '../core/run/results.ts';
 import type { CompletedGate, Run, RunResults } from '../core/run/results.ts';
 import { RUN_FILES } from '../core/run/run-directory.ts';
 import { run } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { listGateEntries } from '../core/target.ts';
+import type { Target } from '../core/target.ts';
 import { renderGateOutcome } from './gate-outcome.ts';
 import type { ReportedGate } from './gate-tables.ts';
 import { renderGateReport } from './html/gate-report.ts';
@@ -81,19 +83,9 @@ export async function runGateAndReport(
     progress.stop(),
   );
 
-  const reportedGate = { ...gate, overviewsByRun };
-  writeFileSync(path.join(gate.directory, RUN_FILES.report), renderGateReport(reportedGate));
+  const sharedGate = writeGateReports({ ...gate, overviewsByRun }, options.target);
 
-  let sharedGate: ReportedGate = reportedGate;
-  if (options.target.hasOnlyGeneratedData === true) {
-    markAsShareable(gate.directory);
-  } else {
-    sharedGate = writeSharedGate(gate);
-    writeFileSync(path.join(sharedGate.directory, RUN_FILES.report), renderGateReport(sharedGate));
-  }
-  writeJunit(renderGateJunit(sharedGate), [gate.directory, sharedGate.directory]);
-
-  if (options.isPreliminary === true && !shouldStopAfterPreliminaryGate(gate)) {
+  if (options.isPreliminary === true && !stopsLaterGate(gate.results)) {
     const { verdict, tookMs } = gate.results;
     const outcome = `${verdict.toUpperCase()} in ${formatDuration(tookMs, 'tenths')}`;
     progress.printResult(verdict, `a preliminary run on ${options.backend} nodes: ${outcome}`);
@@ -105,10 +97,35 @@ export async function runGateAndReport(
   return gate;
 }
 
-/** Returns whether a preliminary gate has failed or has been stopped, in which case the real gate should not run. */
-export function shouldStopAfterPreliminaryGate(preliminaryGate: CompletedGate): boolean {
-  const { verdict } = preliminaryGate.results;
-  return verdict !== 'pass' && verdict !== 'inconclusive';
+/** Writes the reports of a gate that was merged from shards, and prints its outcome. */
+export async function reportMergedGate(gate: CompletedGate, target: Target): Promise<void> {
+  const overviewsByRun = new Map<string, readonly ScenarioOverview[]>();
+  for (const { results, directory } of gate.attempts) {
+    const overviewBuilder = new OverviewBuilder(target, results.nodes.length);
+    for await (const op of readHistory(path.join(directory, RUN_FILES.history))) overviewBuilder.add(op);
+    overviewsByRun.set(results.runId, overviewBuilder.build(results));
+  }
+
+  const sharedGate = writeGateReports({ ...gate, overviewsByRun }, target);
+  process.stdout.write(renderGateOutcome(gate));
+  appendToJobSummary(renderMarkdownSummary(sharedGate));
+}
+
+/** Writes report.html, junit.xml and the folder `shared`, and returns the gate in the form that may be shared. */
+function writeGateReports(gate: ReportedGate, target: Target): ReportedGate {
+  writeFileSync(path.join(gate.directory, RUN_FILES.report), renderGateReport(gate));
+
+  let sharedGate = gate;
+  if (target.hasOnlyGeneratedData === true) {
+    markAsShareable(gate.directory);
+  } else {
+    // The overviews come from the local histories, so they are not shared.
+    const { overviewsByRun: _overviewsByRun, ...gateWithoutOverviews } = gate;
+    sharedGate = writeSharedGate(gateWithoutOverviews);
+    writeFileSync(path.join(sharedGate.directory, RUN_FILES.report), renderGateReport(sharedGate));
+  }
+  writeJunit(renderGateJunit(sharedGate), [gate.directory, sharedGate.directory]);
+  return sharedGate;
 }
 
 function addOperationListener(options: RunOptions, listener: { add(op: Op): void }): RunOptions {

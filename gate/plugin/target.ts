@@ -9,7 +9,7 @@ import { listCheckers } from 'aethel-chaos/plugin';
 import { describeEnvironment } from 'aethel-chaos/docker';
 import type { LabBackend, Scenario, Target } from 'aethel-chaos/plugin';
 import { BACKENDS, DEFAULT_BACKEND, getTraits } from '../cluster/backends.ts';
-import { CHECKOUT, getNodeImageName } from '../cluster/containers/image.ts';
+import { buildImages, CHECKOUT, getNodeImageName } from '../cluster/containers/image.ts';
 import { openCluster } from '../cluster/open.ts';
 import type { OpenOptions } from '../cluster/open.ts';
 import { PROMISES } from '../model/promises.ts';
@@ -51,6 +51,12 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
     gate: GATE,
     scenarios: SCENARIOS,
     backends: BACKENDS,
+    sideBySide: {
+      // A cluster keeps two cores busy, and the scenario `swarm` up to four.
+      coresPerCluster: 4,
+      prepare: (backend, reportProgress, signal) =>
+        buildImages(backend, reportProgress, signal, clusterOptions.checkout),
+    },
     minNodes: 3,
     peerPorts: LATTICE_SCHEMA.createLayout(null).ports,
     countStrictRounds,

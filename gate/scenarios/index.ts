@@ -8,7 +8,9 @@
 import { fileURLToPath } from 'node:url';
 import { BadFileError, MAX_NODES, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
 import type { GateEntry, Scenario, ScenarioSource } from 'aethel-chaos/plugin';
+import { mapValues } from '../../chaos/core/util/map-values.ts';
 import { busyMachineScenario } from './busy-machine.ts';
+import durations from './durations.json' with { type: 'json' };
 import { ALL_PAIR_SCENARIOS, pairsSampleScenario } from './pairs/scenarios.ts';
 import { LATTICE_SCHEMA } from './schema.ts';
 import { ledgerSampleScenario, ledgerFailuresScenario, ledgerRandomScenario } from './ledger.ts';
@@ -52,8 +54,10 @@ const SCENARIO_NAMES_BY_CLUSTER = {
   ],
 };
 
-/** The gate's scenarios, in the order in which they run. */
-export const GATE: readonly GateEntry[] = [
+/** The seconds that each scenario takes, by backend. scripts/gate-durations.ts writes the file. */
+const MEASURED_SECONDS: Readonly<Record<string, Readonly<Record<string, number>>>> = durations;
+
+const GATE_ENTRIES: readonly GateEntry[] = [
   { scenario: readShippedScenario('swarm'), backend: 'simulated' },
   { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
   { scenario: readShippedScenario('crowd'), backend: 'simulated' },
@@ -73,6 +77,15 @@ export const GATE: readonly GateEntry[] = [
   { scenario: siteReturnScenario },
   { scenario: pairsSampleScenario },
 ];
+
+/** The gate's scenarios, in the order in which they run. */
+export const GATE: readonly GateEntry[] = GATE_ENTRIES.map((entry) => ({
+  ...entry,
+  measuredDurationsMs: mapValues(MEASURED_SECONDS, (secondsByName) => {
+    const seconds = secondsByName[entry.scenario.name];
+    return seconds === undefined ? undefined : seconds * 1_000;
+  }),
+}));
 
 /** The scenarios that run only when the user names them. */
 const OPTIONAL_SCENARIOS = [

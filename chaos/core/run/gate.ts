@@ -10,9 +10,10 @@ import type { Op } from '../history/op.ts';
 import { combineAsChapters } from '../scenario/chapters.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import { listGateEntries } from '../target.ts';
-import type { GateEntry } from '../target.ts';
+import type { GateEntry, Target } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
 import type { Verdict } from '../verdict.ts';
+import { divideGate } from './gate-shards.ts';
 import { listCheckers } from './history-evaluator.ts';
 import { listFailedChapters, GATE_FORMAT_VERSION, listRunScenarios, summarizeRunForGate } from './results.ts';
 import type {
@@ -80,6 +81,9 @@ export interface GateObserver {
   onRunEnded(attempt: GateAttempt): void;
 }
 
+/** The name of a replay is that of its chapter, followed by this suffix. */
+export const REPLAY_SUFFIX = '-alone';
+
 interface GateDependencies {
   /** Runs one scenario, as `run` in ./run.ts does. */
   readonly run: (options: RunOptions) => Promise<Run>;
@@ -102,18 +106,15 @@ export async function runGate(options: GateOptions, dependencies: GateDependenci
 export function planGateRuns(
   options: Pick<GateOptions, 'target' | 'backend' | 'scope' | 'shard' | 'getRoundCount'>,
 ): readonly PlannedRun[] {
-  const { target, backend, scope, shard = { index: 1, count: 1 }, getRoundCount } = options;
-  const entriesInScope = listGateEntries(target, backend).filter(
-    (entry) => scope !== 'quick' || entry.isInQuickGate === true,
-  );
-
-  // A shard consists of consecutive entries. These tend to share a cluster, so each shard needs few clusters.
-  const getShardIndex = (position: number): number =>
-    Math.floor((position * shard.count) / entriesInScope.length) + 1;
-  const entriesInShard = entriesInScope.filter((_, position) => getShardIndex(position) === shard.index);
+  const { target, backend, scope, shard, getRoundCount } = options;
+  const entriesInShard =
+    shard === undefined
+      ? listGateEntries(target, backend)
+      : (divideGate(target, backend, shard.count)[shard.index - 1] ?? []);
+  const entriesInScope = entriesInShard.filter((entry) => scope !== 'quick' || entry.isInQuickGate === true);
 
   // The key of a group is the name of a shared cluster, or the entry itself if the entry needs its own cluster.
-  const entriesByCluster = Map.groupBy(entriesInShard, (entry): GateEntry | string => {
+  const entriesByCluster = Map.groupBy(entriesInScope, (entry): GateEntry | string => {
     const roundCount = getRoundCount?.(entry.scenario) ?? 1;
     // An entry whose steps are repeated never shares a cluster.
     if (roundCount > 1) return entry;
@@ -140,6 +141,16 @@ export function createGateRunOptions(
     rounds: options.getRoundCount?.(scenario) ?? 1,
     durationMs: null,
   };
+}
+
+/** Lists the checkers of all scenarios of a target's gate. */
+export function listGateCheckers(target: Target): CompletedGate['checkers'] {
+  return [...new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)))];
+}
+
+/** Returns whether a preliminary gate has failed or has been stopped, in which case the real gate should not run. */
+export function stopsLaterGate({ verdict }: GateResults): boolean {
+  return verdict !== 'pass' && verdict !== 'inconclusive';
 }
 
 /** Holds the state of one execution of a gate. */
@@ -174,13 +185,12 @@ class GateRunner {
     writeJson(this.#directory, RUN_FILES.results, results);
 
     const { target } = this.#options;
-    const checkers = new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)));
     return {
       results,
       attempts: this.#attempts,
       plannedCount: plannedRuns.flatMap(({ parts }) => parts).length,
       target,
-      checkers: [...checkers],
+      checkers: listGateCheckers(target),
       directory: this.#directory,
     };
   }
@@ -276,7 +286,7 @@ class GateRunner {
   }
 
   async #createResults(): Promise<GateResults> {
-    const { target, backend, scope = 'full', seed } = this.#options;
+    const { target, backend, scope = 'full', seed, shard } = this.#options;
     const runs = this.#attempts.map(summarizeAttempt);
     const nodeCounts = this.#attempts.map(({ results }) => results.nodes.length);
     const entriesNotRun = listGateEntries(target, backend).filter(
@@ -288,6 +298,7 @@ class GateRunner {
       gateId: this.#gateId,
       target: target.name,
       scope,
+      ...(shard === undefined ? {} : { shard }),
       backend,
       nodes: Math.max(0, ...nodeCounts),
       seed,
@@ -331,7 +342,7 @@ function planReplay(plannedRun: PlannedRun, results: RunResults): PlannedRun | n
   const [failedChapterName] = listFailedChapters(results);
   const failedEntries = plannedRun.parts.filter(({ scenario }) => scenario.name === failedChapterName);
   if (failedEntries.length === 0) return null;
-  return combineEntries(`${failedChapterName}-alone`, failedEntries);
+  return combineEntries(`${failedChapterName}${REPLAY_SUFFIX}`, failedEntries);
 }
 
 /** Plans one run with this name, in which each of the entries is a chapter. */

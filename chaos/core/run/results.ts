@@ -254,6 +254,8 @@ export const GateResults = z.strictObject({
   /** The name of the system under test. */
   target: z.string().max(100),
   scope: GateScope,
+  /** The part of the gate that `--shard` has selected. The first part has the index 1. */
+  shard: z.strictObject({ index: Count, count: Count }).optional(),
   backend: Backend,
   /** The largest number of nodes in any of the runs. */
   nodes: Count,

@@ -8,7 +8,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from 'aethel-chaos/plugin';
-import { ensureImage, inspectImage } from 'aethel-chaos/docker';
+import type { LabBackend } from 'aethel-chaos/plugin';
+import { connectEngine, ensureFaultsImage, ensureImage, inspectImage } from 'aethel-chaos/docker';
 
 /** The root directory of the checkout that this code runs from. Functions below can also take another checkout. */
 export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -85,6 +86,21 @@ export async function ensureGuestImage(
     args: ['--file', dockerfile, '--build-arg', `NODE_IMAGE=${getNodeImageName(checkout)}`],
   };
   await ensureImage(engine, buildOptions, progress, signal);
+}
+
+/** Builds all images that the clusters of this backend may need. Two builds of one image at the same time collide. */
+export async function buildImages(
+  backend: LabBackend,
+  progress: (line: string) => void,
+  signal: AbortSignal,
+  checkout = CHECKOUT,
+): Promise<void> {
+  if (backend !== 'containers') return;
+
+  const engine = await connectEngine();
+  await ensureFaultsImage(engine, progress, signal);
+  await ensureNodeImage(engine, progress, signal, checkout);
+  await ensureGuestImage(engine, progress, signal, checkout);
 }
 
 /**
