@@ -2,10 +2,10 @@ name: Aethel chaos lab
 description: Breaks a compose project, proves that each fault took effect, and judges its claims (docs/how-to/ci.md)
 inputs:
   mode:
-    description: gate, sweep, or merge to combine the shards of a sweep that earlier jobs have uploaded
+    description: gate, sweep, or merge to combine the shards of either that earlier jobs have uploaded
     default: gate
   target:
-    description: the file that describes the project; only the mode merge needs none
+    description: the file that describes the project; only the merge of a sweep needs none
     default: ''
   scenario:
     description: a scenario of the target's gate, or a file; without it, the whole gate runs

@@ -2,7 +2,7 @@
 #
 #   AETHEL_LAB_REPOSITORY   where git finds this repository
 #   AETHEL_LAB_COMMIT       which commit of it
-#   AETHEL_LAB_MODE         gate, sweep, or merge to combine the shards of a sweep; default gate
+#   AETHEL_LAB_MODE         gate, sweep, or merge to combine the shards of either; default gate
 #   AETHEL_LAB_TARGET       the file that describes the project
 #   AETHEL_LAB_SCENARIO     a scenario of the target's gate, or a file; without it, the whole gate runs
 #   AETHEL_LAB_SEED         decides which nodes are hit; default random, and for a sweep the number of the pipeline

@@ -38,10 +38,9 @@ step gate-quick default docker 'containers pass the four quick scenarios' \
 step doctor full docker 'this machine can inject faults' \
   'run_doctor'
 step gate-containers full docker 'containers pass the whole gate' \
-  'run_with_evidence gate-containers --full --cluster containers ${SEED:+--seed "$SEED"}'
+  'run_whole_gate containers'
 step gate-processes full '' 'processes pass the whole gate, as far as they support it' \
-  'run_with_evidence gate-processes --full --cluster processes ${SEED:+--seed "$SEED"} --allow-skip \
-    loss disk-full power-loss'
+  'run_whole_gate processes --allow-skip loss disk-full power-loss'
 step test-full full test-programs 'the claims hold at full volume: fuzzers, kills, damaged stores, planted bugs' \
   'npm run test:full'
 step cosign full '' 'cosign, a foreign verifier, accepts an evidence pack' \
@@ -130,6 +129,24 @@ step image nightly docker 'the image builds, which starts a node' \
   'build_image .'
 
 # ---- commands of the steps above ---------------------------------------------------------------------------------
+
+# run_whole_gate BACKEND ARGUMENT...: runs the whole gate, and signs its evidence. With SHARD, it only runs that shard.
+# With SHARD_RESULTS, it takes the results of the shards in that directory instead of running the gate.
+run_whole_gate() {
+  local backend=$1 status=0
+  shift
+  set -- --full --cluster "$backend" ${SEED:+--seed "$SEED"} "$@"
+
+  if [ -n "${SHARD-}" ]; then
+    npm run chaos -- --shard "$SHARD" "$@" || status=$?
+    # A shard that has skipped most of its scenarios is inconclusive (code 2). The merged verdict decides that.
+    [ "$status" -eq 2 ] || return "$status"
+  elif [ -n "${SHARD_RESULTS-}" ]; then
+    run_with_evidence "gate-$backend" merge "$SHARD_RESULTS" --cluster "$backend"
+  else
+    run_with_evidence "gate-$backend" "$@"
+  fi
+}
 
 # run_with_evidence NAME ARGUMENT...: runs the lab, then signs and verifies chaos-results/NAME.evidence.tar.gz.
 # A failed run gets its pack too.

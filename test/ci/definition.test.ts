@@ -7,6 +7,7 @@ import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 import { ONLY_AT_NIGHT, readCiSteps, ROOT } from './definition.ts';
 
 const RUN_STEP = '.ci/run "$STEP"';
+const ALSO_AFTER_FAILURE = '${{ !cancelled() }}';
 const JobStep = z.object({
   run: z.string().optional(),
   if: z.string().optional(),
@@ -15,6 +16,7 @@ const JobStep = z.object({
 });
 const Job = z.object({
   'runs-on': z.string(),
+  needs: z.string().optional(),
   if: z.string().optional(),
   'continue-on-error': z.unknown().optional(),
   strategy: z.object({ matrix: z.looseObject({ step: z.array(z.string()).default([]) }) }).optional(),
@@ -40,6 +42,7 @@ needs(POSIX_SHELL).describe('the workflows', () => {
       'command: npm test',
     ],
     ['a step that is switched off', '- &step\n', "- &step\n        if: 'false'\n", 'must always count'],
+    ['a merge that a failed shard skips', `\n    if: ${ALSO_AFTER_FAILURE}`, '', 'must always count'],
     [
       'a failure that is ignored',
       '  linux:\n',
@@ -144,7 +147,10 @@ function findCommandProblems(job: ReturnType<typeof parseJobs>[number]): string[
   if (job.stepNames.length === 0) return problems;
 
   const call = job.steps.find(({ run, env }) => run === RUN_STEP && env['STEP'] === '${{ matrix.step }}');
-  const isJobRun = job.isReached && (job.if === undefined || (job.if === ONLY_AT_NIGHT && job.isNightly));
+  // By default, a job is skipped if a job that it needs has failed.
+  const usualCondition = job.needs === undefined ? undefined : ALSO_AFTER_FAILURE;
+  const isJobRun =
+    job.isReached && (job.if === usualCondition || (job.if === ONLY_AT_NIGHT && job.isNightly));
   const isCallRun = call !== undefined && call.if === undefined;
   const isFailureIgnored = (job['continue-on-error'] ?? call?.['continue-on-error']) !== undefined;
   if (!isJobRun || !isCallRun || isFailureIgnored) problems.push(`the steps of ${job.id} must always count`);
