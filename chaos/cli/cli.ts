@@ -128,7 +128,7 @@ const OPTIONS = {
   service: new Option('--service <names...>', 'inject faults only into these services and their links'),
   jobs: createWholeNumberOption(
     '--jobs <n>',
-    'how many copies of the project run at once (default: as many as this machine can carry; 1 for a command)',
+    'how many copies of the system run at once (default: as many as this machine can carry; 1 for a command)',
     1,
     16,
   ),

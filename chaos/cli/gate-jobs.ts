@@ -106,7 +106,7 @@ async function runLab(
   const child = spawn(process.execPath, [...program, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', print);
 
-  const interrupt = (): void => void child.kill('SIGINT');
+  const interrupt = (): boolean => child.kill('SIGINT');
   signal.addEventListener('abort', interrupt);
   await once(child, 'close').finally(() => signal.removeEventListener('abort', interrupt));
 }

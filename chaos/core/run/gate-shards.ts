@@ -1,6 +1,6 @@
 /**
  * Divides a gate into shards that take about equally long. A shard consists of consecutive entries, which tend to share
- * a cluster. Each shard computes the division by itself, so the division depends neither on the seed nor on the machine.
+ * a cluster. Each shard computes the division by itself, so neither the seed nor the machine may affect it.
  */
 import type { LabBackend } from '../cluster.ts';
 import { listGateEntries } from '../target.ts';

@@ -63,9 +63,15 @@ needs(POSIX_SHELL).it(
     const names = ['pack'];
     for (const name of names) writeFileSync(path.join(out, name), 'earlier');
     // With a listener for the signal, a write beyond the limit fails as it does on a full disk.
-    const node = `env NODE_DISABLE_COMPILE_CACHE=1 "$0" --import 'data:text/javascript,process.on("SIGXFSZ", () => {})'`;
+    const node = `"$0" --import 'data:text/javascript,process.on("SIGXFSZ", () => {})'`;
     const script = `ulimit -f 1; exec ${node} "$1" pack chaos-results/latest --key small.pem --out "$2/pack"`;
-    const ended = spawnSync('sh', ['-c', script, process.execPath, MAIN, out], { cwd, encoding: 'utf8' });
+    // Node writes its compile cache after it has removed that listener.
+    const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1' };
+    const ended = spawnSync('sh', ['-c', script, process.execPath, MAIN, out], {
+      cwd,
+      env,
+      encoding: 'utf8',
+    });
     expect(ended).toMatchObject({ status: 3, stderr: expect.stringContaining('EFBIG') });
     expect(readdirSync(out).toSorted()).toEqual(names);
     for (const name of names) expect(readFileSync(path.join(out, name), 'utf8')).toBe('earlier');
