@@ -131,8 +131,11 @@ export class ScriptSession {
     return waitForAll(operations);
   }
 
-  /** @throws ScriptAbandonedError if the test clients are stopping. */
+  /** @throws ScriptAbandonedError if the test clients are stopping, or if the node is down during the warm-up. */
   async waitUntilRunning({ node }: Member): Promise<void> {
+    // No fault precedes the warm-up, so such a node has crashed, and may never run again.
+    if (this.isWarmUp && node.state !== 'running') throw new ScriptAbandonedError();
+
     while (node.state !== 'running' && !this.signal.aborted) {
       await this.dependencies.time.wait(NODE_STATE_POLL_INTERVAL_MS, this.signal);
     }
