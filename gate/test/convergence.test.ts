@@ -1,15 +1,11 @@
 /** The time to converge on three simulated nodes, with and without planted delays. */
-import { writeFileSync } from 'node:fs';
-import path from 'node:path';
 import { jest } from '@jest/globals';
 import { LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Op, Run, Target, TargetWorkload } from 'aethel-chaos/plugin';
-import { run } from '../../chaos/core/run/run.ts';
-import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { Reconciler } from '../../node/protocol/sync/reconciler.ts';
 import { CONVERGENCE_MEASUREMENT, EQUAL_ROOTS_MEASUREMENT } from '../model/budgets.ts';
 import { LATTICE } from '../plugin/target.ts';
-import { readUserScenario } from '../scenarios/index.ts';
+import { runSimulated } from './support/simulated-run.ts';
 
 const DELAY_MS = 2_000;
 const TIMEOUT_MS = 120_000;
@@ -74,21 +70,7 @@ function delayRecovery(workload: TargetWorkload): TargetWorkload {
 }
 
 function runIsolation(target: Target, onOperation: (op: Op) => void = () => {}): Promise<Run> {
-  const file = path.join(newDirectory(), 'cut.yml');
-  writeFileSync(file, '{ name: cut, steps: [{ isolate: first, after: 0ms, for: 3s }] }');
-  return run({
-    target,
-    scenario: readUserScenario(file),
-    backend: 'simulated',
-    nodes: 3,
-    rounds: 1,
-    durationMs: null,
-    seed: 1,
-    resultsDirectory: path.dirname(file),
-    signal: new AbortController().signal,
-    reportProgress: () => {},
-    onOperation,
-  });
+  return runSimulated(target, '{ name: cut, steps: [{ isolate: first, after: 0ms, for: 3s }] }', onOperation);
 }
 
 function getDurationMs({ results }: Run, name: string): number {

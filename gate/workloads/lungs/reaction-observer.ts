@@ -11,15 +11,19 @@ import { BUDGETS_MS } from '../../model/budgets.ts';
 import { forgetDepartedMembers } from '../departed-members.ts';
 import type { ProbeHooks } from '../../run/probe.ts';
 import { startProbes } from './probes/probe-table.ts';
-import { waitForNodesToReact } from './reaction-wait.ts';
+import { waitForNodesToReact, waitForWritesDuringFault } from './reaction-wait.ts';
 import { measureTraffic } from './traffic.ts';
 import type { GateContext } from '../../run/context.ts';
 import type { Member } from '../../run/member.ts';
 
 /** The functions that the caller must run in the later phases of a fault. */
 interface ReactionHooks {
-  /** Called once the fault is active. The caller must not heal the fault before this has resolved. */
-  onActive(): Promise<void>;
+  /**
+   * Called once the fault is active. The caller must not heal the fault before this has resolved.
+   *
+   * @param completeAt When the whole fault was in effect.
+   */
+  onActive(completeAt: number): Promise<void>;
   onHealed(): Promise<void>;
 }
 
@@ -54,7 +58,7 @@ export class ReactionObserver {
     if (FAULTS_WITH_DEPARTURES.includes(injection.spec.kind)) this.#mayHaveDepartedMembers = true;
 
     return {
-      onActive: () => this.#observeActiveFault(injection, probes),
+      onActive: (completeAt) => this.#observeActiveFault(injection, probes, completeAt),
       onHealed: () => runOnAllProbes(probes, (probe) => probe.onHealed?.()),
     };
   }
@@ -77,7 +81,11 @@ export class ReactionObserver {
     if (lastRecoveredMember !== undefined) await this.#captureOncePerMode('P2P', lastRecoveredMember);
   }
 
-  async #observeActiveFault(injection: Injection, probes: readonly ProbeHooks[]): Promise<void> {
+  async #observeActiveFault(
+    injection: Injection,
+    probes: readonly ProbeHooks[],
+    completeAt: number,
+  ): Promise<void> {
     const context = this.#context;
     await runOnAllProbes(probes, (probe) => probe.onActive?.());
 
@@ -86,13 +94,15 @@ export class ReactionObserver {
     if (injection.holdMs < BUDGETS_MS.failover) return;
     await waitForNodesToReact(context);
 
+    // The capture and the number of writes are meaningful only if no other fault is close in time.
+    if (!injection.isAlone()) return;
+
     const connectivity = context.reachability.computeSnapshot(context.history.now());
     const memberOnHttp = context.members.find(
       ({ node }) => connectivity.findExpectedMode(node.name) === 'HTTP',
     );
-    // The capture is meaningful only if no other fault is close in time.
-    if (injection.isAlone() && memberOnHttp !== undefined)
-      await this.#captureOncePerMode('HTTP', memberOnHttp);
+    if (memberOnHttp !== undefined) await this.#captureOncePerMode('HTTP', memberOnHttp);
+    if (injection.spec.kind === 'partition') await waitForWritesDuringFault(context, completeAt);
   }
 
   #findMemberWithLatestModeChange(): Member | undefined {

@@ -32,7 +32,6 @@ import { modeTrafficChecker, privateTrafficChecker } from './checkers/traffic.ts
 import { measureActiveFault, measureHealedFault, waitUntilKillIsNoticed } from './measurements.ts';
 import type { MeasuredFault } from './measurements.ts';
 import { ReactionObserver } from './reaction-observer.ts';
-import { waitForWritesDuringFault } from './reaction-wait.ts';
 import { OptInClaim, ScenarioSettings } from '../../model/settings.ts';
 import { getOrCreateContext } from '../../run/context.ts';
 import { waitUntilOrThrow, waitForFactsOnAllNodes, writeNewFacts } from '../../run/steps.ts';
@@ -146,8 +145,7 @@ class LungClients implements WorkloadClients {
         activeFault = { id, spec, begunAt, completeAt, noticedAt };
 
         await waitForFaultDuration();
-        await reactionHooks.onActive();
-        if (isAlone() && spec.kind === 'partition') await waitForWritesDuringFault(context, completeAt);
+        await reactionHooks.onActive(completeAt);
         if (isAlone()) measureActiveFault(context, activeFault);
       },
       onHealed: async (healedAt) => {
