@@ -150,7 +150,7 @@ export interface GateEntry {
    * How long the entry takes in each backend, with its share of the start and the end of its cluster. `--shard` is
    * balanced with these times. Default: a guess from the scenario's steps.
    */
-  readonly measuredDurationsMs?: Readonly<Partial<Record<LabBackend, number | undefined>>>;
+  readonly measuredDurationsMs?: Readonly<Partial<Record<LabBackend, number>>>;
 }
 
 /** Lists the entries of a target's gate that run in this backend. */

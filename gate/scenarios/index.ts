@@ -8,7 +8,6 @@
 import { fileURLToPath } from 'node:url';
 import { BadFileError, MAX_NODES, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
 import type { GateEntry, Scenario, ScenarioSource } from 'aethel-chaos/plugin';
-import { mapValues } from '../../chaos/core/util/map-values.ts';
 import { busyMachineScenario } from './busy-machine.ts';
 import durations from './durations.json' with { type: 'json' };
 import { ALL_PAIR_SCENARIOS, pairsSampleScenario } from './pairs/scenarios.ts';
@@ -81,10 +80,7 @@ const GATE_ENTRIES: readonly GateEntry[] = [
 /** The gate's scenarios, in the order in which they run. */
 export const GATE: readonly GateEntry[] = GATE_ENTRIES.map((entry) => ({
   ...entry,
-  measuredDurationsMs: mapValues(MEASURED_SECONDS, (secondsByName) => {
-    const seconds = secondsByName[entry.scenario.name];
-    return seconds === undefined ? undefined : seconds * 1_000;
-  }),
+  measuredDurationsMs: getMeasuredDurationsMs(entry.scenario.name),
 }));
 
 /** The scenarios that run only when the user names them. */
@@ -129,6 +125,15 @@ export function readUserScenario(
       `${scenario.name}. Give the scenario in this file a different ` +
       'name',
   );
+}
+
+function getMeasuredDurationsMs(scenarioName: string): Readonly<Record<string, number>> {
+  const durationsMs: Record<string, number> = {};
+  for (const [backend, secondsByName] of Object.entries(MEASURED_SECONDS)) {
+    const seconds = secondsByName[scenarioName];
+    if (seconds !== undefined) durationsMs[backend] = seconds * 1_000;
+  }
+  return durationsMs;
 }
 
 function readShippedScenario(name: string): Scenario {
