@@ -56,7 +56,7 @@ export class RequestWatch {
     return this.#step;
   }
 
-  /** Sends the request with Node's own client, and watches its socket. It has the form of axios's option `transport`. */
+  /** Sends the request with Node's own client, and watches its socket. This is also axios's option `transport`. */
   readonly transport = {
     request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void): ClientRequest => {
       const request = (options.protocol === 'https:' ? requestHttps : requestHttp)(options, onResponse);
