@@ -15,6 +15,7 @@ import { clusterSuite } from './cluster/suite.ts';
 import { conditionsSuite } from './conditions/suite.ts';
 import { compareSuite } from './compare/suite.ts';
 import { failoverSuite } from './failover/suite.ts';
+import { interfacesSuite } from './interfaces/suite.ts';
 import { ledgerSuite } from './ledger/suite.ts';
 import { plotRatios } from './plot.ts';
 import { proxySuite } from './proxy/suite.ts';
@@ -51,6 +52,7 @@ program
 
 registerSuite(failoverSuite);
 registerSuite(takeoverSuite);
+registerSuite(interfacesSuite);
 registerSuite(clusterSuite);
 registerSuite(conditionsSuite);
 registerSuite(ledgerSuite);

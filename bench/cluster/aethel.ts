@@ -1,52 +1,53 @@
 /**
  * Starts a cluster of five Aethel nodes (this project's server program) for the benchmarks.
  *
- * By default, a node acknowledges a write as soon as the write is on its own disk, and the other nodes receive the
- * write a moment later. With the query parameter `w=majority`, the write must first be on three disks, which is the
- * guarantee that etcd gives.
+ * By default, a node confirms a write once the write is on three disks, which is the guarantee that etcd gives. With
+ * the query parameter `w=1`, its own disk is enough.
  */
 import { randomUUID } from 'node:crypto';
-import { API_TOKEN, startNodes, type NodeBuild, type ClusterOptions } from '../nodes.ts';
+import { API_TOKEN, getNodeUrl, startNodes, type NodeBuild, type ClusterOptions } from '../nodes.ts';
 import type { Sandbox } from '../sandbox.ts';
 import {
   getElementAt,
   SERVER_COUNT,
   SAMPLE_VALUE_JSON,
-  type ClusterUnderTest,
+  type ListeningCluster,
   type SwapResult,
 } from './cluster-under-test.ts';
-import { assertSuccess, getSuccessBody, HttpPool } from './http-pool.ts';
+import { assertWriteConfirmed, getSuccessBody, HttpPool } from './http-pool.ts';
 
-const STATE_PATH = '/api/lattice/state';
+export const STATE_PATH = '/api/lattice/state';
 
 /**
  * Starts the five nodes.
  *
- * @returns Two handles to the same cluster, each with its own connections. The first handle sends writes with `w=1`,
- *   and the second with `w=majority`. That costs the same as the default, but fails instead of ending unconfirmed.
+ * @returns Three handles to the same cluster, each with its own connections. The first handle sends writes with `w=1`,
+ *   the second with `w=majority`, and the third without `w`.
  */
 export async function startAethel(
   build: NodeBuild,
   sandbox: Sandbox,
   options?: ClusterOptions,
-): Promise<readonly [ClusterUnderTest, ClusterUnderTest]> {
+): Promise<readonly [ListeningCluster, ListeningCluster, ListeningCluster]> {
   const nodes = await startNodes(build, SERVER_COUNT, sandbox, options);
 
-  const createHandle = (writeQuery: string): ClusterUnderTest => {
+  const createHandle = (writeQuery: string): ListeningCluster => {
     const pools = nodes.map(
       ({ ports }) => new HttpPool(ports.http, { authorization: `Bearer ${API_TOKEN}` }),
     );
     return {
       name: `aethel${writeQuery}`,
       servers: nodes.map(({ child }) => child),
-      put: async (serverIndex, key) => {
+      urls: nodes.map(({ ports }) => getNodeUrl(ports)),
+      pools,
+      put: async (serverIndex, key, valueJson = SAMPLE_VALUE_JSON) => {
         const pool = getElementAt(pools, serverIndex);
         const response = await pool.request(
           'PUT',
           `${STATE_PATH}/${key}${writeQuery}`,
-          `{"value":${SAMPLE_VALUE_JSON}}`,
+          `{"value":${valueJson}}`,
         );
-        assertSuccess(response);
+        assertWriteConfirmed(response);
       },
       compareAndSet: (serverIndex, key, expectedVersion, valueJson) =>
         compareAndSet(getElementAt(pools, serverIndex), `${STATE_PATH}/${key}`, expectedVersion, valueJson),
@@ -65,7 +66,7 @@ export async function startAethel(
     };
   };
 
-  return [createHandle('?w=1'), createHandle('?w=majority')];
+  return [createHandle('?w=1'), createHandle('?w=majority'), createHandle('')];
 }
 
 /** The write has an idempotency key, as it would from the client library, so the cluster must remember its outcome. */

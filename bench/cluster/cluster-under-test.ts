@@ -3,10 +3,11 @@
  * faults. aethel.ts implements the interface for this project's nodes, and etcd.ts implements it for etcd.
  */
 import type { ChildProcess } from 'node:child_process';
+import type { HttpPool } from './http-pool.ts';
 
 export const SERVER_COUNT = 5;
 
-/** The value of every write, for both systems. It is a JSON object of a typical size. */
+/** The default value of a write, for both systems. It is a JSON object of a typical size. */
 export const SAMPLE_VALUE_JSON = '{"n":12345,"text":"a value of a usual size"}';
 
 /** Whether a conditional write has succeeded, and the version and the value that the key has afterwards. */
@@ -21,11 +22,12 @@ export interface ClusterUnderTest {
   /** The servers' processes. The methods identify a server by its index in this list. */
   readonly servers: readonly ChildProcess[];
   /**
-   * Writes `SAMPLE_VALUE_JSON` under the key, and resolves when the server has acknowledged the write.
+   * Writes a value, and resolves when the server has acknowledged the write.
    *
+   * @param valueJson The default is `SAMPLE_VALUE_JSON`.
    * @throws If the server refuses the write or the connection breaks.
    */
-  put(serverIndex: number, key: string): Promise<void>;
+  put(serverIndex: number, key: string, valueJson?: string): Promise<void>;
   /**
    * Writes the value only if the key has the expected version. Null stands for a key without a value.
    *
@@ -45,6 +47,14 @@ export interface ClusterUnderTest {
   findLeader(): Promise<number>;
   /** Closes the connections. The servers keep running until the benchmark's sandbox kills their processes. */
   close(): void;
+}
+
+/** A cluster of real servers, to which a benchmark can also connect with clients of its own. */
+export interface ListeningCluster extends ClusterUnderTest {
+  /** The URLs at which the servers serve clients. */
+  readonly urls: readonly string[];
+  /** The connections to each server. */
+  readonly pools: readonly HttpPool[];
 }
 
 /**

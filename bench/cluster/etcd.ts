@@ -12,7 +12,7 @@ import {
   getElementAt,
   SERVER_COUNT,
   SAMPLE_VALUE_JSON,
-  type ClusterUnderTest,
+  type ListeningCluster,
   type SwapResult,
 } from './cluster-under-test.ts';
 import { getSuccessBody, HttpPool } from './http-pool.ts';
@@ -21,7 +21,6 @@ const START_TIMEOUT_MS = 20_000;
 const POLL_INTERVAL_MS = 50;
 /** The result of `findLeader` while no member considers itself the leader. */
 const NO_LEADER = -1;
-const VALUE_BASE64 = toBase64(SAMPLE_VALUE_JSON);
 
 /**
  * The response from `/v3/maintenance/status`, reduced to the fields that we use. etcd sends 64-bit numbers as strings.
@@ -44,9 +43,7 @@ interface TransactionResponse {
   }[];
 }
 
-export interface EtcdCluster extends ClusterUnderTest {
-  /** The URLs at which the members serve clients. */
-  readonly urls: readonly string[];
+export interface EtcdCluster extends ListeningCluster {
   /**
    * Sends a POST request to a member, and returns the body of the response.
    *
@@ -135,10 +132,11 @@ function createHandle(servers: readonly ChildProcess[], clientPorts: readonly nu
     name: 'etcd',
     servers,
     urls: clientPorts.map(toLoopbackUrl),
+    pools,
     post,
     fetchStatuses,
-    put: async (serverIndex, key) => {
-      await post(serverIndex, '/v3/kv/put', `{"key":"${toBase64(key)}","value":"${VALUE_BASE64}"}`);
+    put: async (serverIndex, key, valueJson = SAMPLE_VALUE_JSON) => {
+      await post(serverIndex, '/v3/kv/put', `{"key":"${toBase64(key)}","value":"${toBase64(valueJson)}"}`);
     },
     compareAndSet: async (serverIndex, key, expectedVersion, valueJson) => {
       const keyField = { key: toBase64(key) };

@@ -2,8 +2,7 @@
  * A minimal HTTP/1.1 client with which the benchmarks generate load.
  *
  * The client shares the machine's CPUs with the servers that it measures, so it uses raw sockets, which need less CPU
- * time than node:http. It can read only responses that have a Content-Length header, as the responses of our nodes and
- * of etcd do.
+ * time than node:http. It reads responses that have a Content-Length header, and chunked responses.
  */
 import { once } from 'node:events';
 import net from 'node:net';
@@ -14,6 +13,7 @@ const HEAD_TERMINATOR = '\r\n\r\n';
 const STATUS_CODE_START = 9;
 const STATUS_CODE_END = 12;
 const MAX_BODY_LENGTH_IN_ERROR = 200;
+const LINE_END = '\r\n';
 
 interface HttpResponse {
   readonly status: number;
@@ -98,13 +98,17 @@ export class HttpPool {
 
 /** Returns the body of a response, and throws if the response does not have a success status. */
 export function getSuccessBody(response: HttpResponse): string {
-  assertSuccess(response);
+  if (response.status < 200 || response.status > 299) throw createResponseError(response);
   return response.body;
 }
 
-/** Throws if the response does not have a success status (2xx). */
-export function assertSuccess({ status, body }: HttpResponse): void {
-  if (status < 200 || status > 299) throw new Error(`${status}: ${body.slice(0, MAX_BODY_LENGTH_IN_ERROR)}`);
+/** Throws unless the response of a node reports a confirmed write. An unconfirmed write has the status 202. */
+export function assertWriteConfirmed(response: HttpResponse): void {
+  if (response.status !== 200 && response.status !== 201) throw createResponseError(response);
+}
+
+function createResponseError({ status, body }: HttpResponse): Error {
+  return new Error(`${status}: ${body.slice(0, MAX_BODY_LENGTH_IN_ERROR)}`);
 }
 
 function formatHeaders(headers: Readonly<Record<string, string>>): string {
@@ -116,8 +120,9 @@ function formatHeaders(headers: Readonly<Record<string, string>>): string {
 /** One TCP connection, which carries one request at a time. */
 class Connection {
   readonly #socket: net.Socket;
-  /** The received bytes that do not yet form a complete response. */
-  #bufferedBytes: Buffer = Buffer.alloc(0);
+  /** The first `#bufferedLength` bytes are the part of the response that has arrived. */
+  #buffer = Buffer.alloc(0);
+  #bufferedLength = 0;
   /** The promise for the response to the latest request, or null before the first request. */
   #pendingResponse: PromiseWithResolvers<HttpResponse> | null = null;
 
@@ -146,29 +151,52 @@ class Connection {
 
   /** Buffers received bytes, and resolves the pending promise once the response is complete. */
   #handleData(bytes: Buffer): void {
-    const buffer = this.#bufferedBytes.length === 0 ? bytes : Buffer.concat([this.#bufferedBytes, bytes]);
-    this.#bufferedBytes = buffer;
+    const length = this.#bufferedLength + bytes.length;
+    // The buffer doubles, so that a large response is not copied again for each packet.
+    if (length > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * length);
+    bytes.copy(this.#buffer, this.#bufferedLength);
+    this.#bufferedLength = length;
 
-    const headEnd = buffer.indexOf(HEAD_TERMINATOR);
+    const received = this.#buffer.subarray(0, length);
+    const headEnd = received.indexOf(HEAD_TERMINATOR);
     if (headEnd < 0) return;
 
-    const head = buffer.toString('latin1', 0, headEnd);
+    const head = received.toString('latin1', 0, headEnd);
     const contentLength = /\r\ncontent-length: (\d+)/i.exec(head)?.[1];
-    if (contentLength === undefined) {
-      this.#socket.destroy(
-        new Error(`the benchmark cannot read a response that has no Content-Length header: ${head}`),
-      );
+    if (contentLength === undefined && !/\r\ntransfer-encoding: chunked/i.test(head)) {
+      this.#socket.destroy(new Error(`the benchmark cannot tell where this response ends: ${head}`));
       return;
     }
 
-    const bodyStart = headEnd + HEAD_TERMINATOR.length;
-    const bodyEnd = bodyStart + Number(contentLength);
-    if (buffer.length < bodyEnd) return;
+    const content = received.subarray(headEnd + HEAD_TERMINATOR.length);
+    if (content.length < Number(contentLength ?? 0)) return;
+    const body = contentLength === undefined ? joinChunks(content) : content;
+    if (body === null) return;
 
-    this.#bufferedBytes = buffer.subarray(bodyEnd);
+    this.#bufferedLength = 0;
+    if (/\r\nconnection: close/i.test(head)) this.#socket.end();
     this.#pendingResponse?.resolve({
       status: Number(head.slice(STATUS_CODE_START, STATUS_CODE_END)),
-      body: buffer.toString('utf8', bodyStart, bodyEnd),
+      body: body.toString(),
     });
+  }
+}
+
+/** Decodes a chunked body (RFC 9112, section 7.1). Returns null if the body is not complete yet. */
+function joinChunks(content: Buffer): Buffer | null {
+  const chunks: Buffer[] = [];
+  let position = 0;
+  while (true) {
+    const sizeEnd = content.indexOf(LINE_END, position);
+    if (sizeEnd < 0) return null;
+
+    const size = Number.parseInt(content.toString('latin1', position, sizeEnd), 16);
+    if (Number.isNaN(size)) throw new Error('a chunked response is malformed');
+    // Trailer fields may follow the last chunk, and an empty line ends them.
+    if (size === 0) return content.includes(HEAD_TERMINATOR, sizeEnd) ? Buffer.concat(chunks) : null;
+
+    const chunkStart = sizeEnd + LINE_END.length;
+    chunks.push(content.subarray(chunkStart, chunkStart + size));
+    position = chunkStart + size + LINE_END.length;
   }
 }

@@ -53,19 +53,8 @@ export async function runClosedLoop(
 ): Promise<LoadResult> {
   const cpuMsBefore = readClusterCpuMs(cluster);
   const startedAt = performance.now();
-  const endsAt = startedAt + durationMs;
-  const latenciesMs: number[] = [];
-
-  const runClient = async (serverIndex: number): Promise<void> => {
-    let sentAt = performance.now();
-    while (sentAt < endsAt) {
-      await cluster.put(serverIndex, chooseKey());
-      const acknowledgedAt = performance.now();
-      latenciesMs.push(acknowledgedAt - sentAt);
-      sentAt = acknowledgedAt;
-    }
-  };
-  await Promise.all(serverIndexByClient.map(runClient));
+  const writers = serverIndexByClient.map((serverIndex) => () => cluster.put(serverIndex, chooseKey()));
+  const latenciesMs = await runCallers(writers, durationMs);
   const writingSeconds = (performance.now() - startedAt) / 1_000;
 
   await waitForConvergence(cluster);
@@ -76,6 +65,36 @@ export async function runClosedLoop(
     latenciesMs,
     cpuMs: readClusterCpuMs(cluster) - cpuMsBefore,
   };
+}
+
+/**
+ * Runs the callers concurrently, and repeats each caller as soon as its previous call has ended.
+ *
+ * @param maxCalls The load also ends when all callers together have started this many calls.
+ * @returns The latency of each call in ms.
+ * @throws If a call fails.
+ */
+export async function runCallers(
+  callers: readonly (() => Promise<void>)[],
+  durationMs: number,
+  maxCalls = Infinity,
+): Promise<readonly number[]> {
+  const endsAt = performance.now() + durationMs;
+  const latenciesMs: number[] = [];
+  let startedCount = 0;
+
+  const repeat = async (call: () => Promise<void>): Promise<void> => {
+    let sentAt = performance.now();
+    while (sentAt < endsAt && startedCount < maxCalls) {
+      startedCount += 1;
+      await call();
+      const endedAt = performance.now();
+      latenciesMs.push(endedAt - sentAt);
+      sentAt = endedAt;
+    }
+  };
+  await Promise.all(callers.map(repeat));
+  return latenciesMs;
 }
 
 /** Calls `action` at a fixed interval for the given duration, without waiting for any work that it starts. */
@@ -141,6 +160,17 @@ export async function measureReplicationMs(
 
   await runOpenLoop(write, intervalMs, durationMs);
   return computeQuantile(replicationTimesMs, 0.5);
+}
+
+/** Writes on the condition that the key has no value, and throws if the cluster refuses that. */
+export async function writeIfAbsent(
+  cluster: ClusterUnderTest,
+  serverIndex: number,
+  key: string,
+  valueJson: string,
+): Promise<void> {
+  const { isWritten } = await cluster.compareAndSet(serverIndex, key, null, valueJson);
+  if (!isWritten) throw new Error(`${cluster.name} has refused to create the new key ${key}`);
 }
 
 /** Writes a new key to one server, and waits until another server has the key. */

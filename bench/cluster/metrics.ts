@@ -7,14 +7,11 @@ import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 /**
  * The name and the unit of each metric's row, in the order of the table. A name that starts with "…" continues the row
- * above it. "Cold" metrics are measured before the cluster has warmed up. "All five" are the five nodes of the cluster.
- * A "gap" is a period in which no write was acknowledged.
+ * above it. "All five" are the five nodes of the cluster. A "gap" is a period in which no write was acknowledged.
  */
 export const METRICS = {
   idlePercent: { name: 'processor time of an idle node', unit: '% of a core' },
   memoryMb: { name: 'memory of an idle node with 1,000 keys', unit: 'MB' },
-  oneNodeCold: { name: 'cold: writes through one node, 64 clients', unit: '1/s' },
-  spreadCold: { name: 'cold: writes spread over all five, 64 clients', unit: '1/s' },
   oneNode: { name: 'writes through one node, 64 clients', unit: '1/s' },
   oneNodeConverged: { name: '… until all five hold them', unit: '1/s' },
   oneNodeCpuUs: { name: '… processor time of all five, per write', unit: 'µs' },
@@ -32,13 +29,6 @@ export const METRICS = {
   killedGap: { name: 'no write acknowledged, one node killed', unit: 'ms' },
 
   // The metrics of the suite `conditions`.
-  conditionalP50: { name: 'one client, conditional write, p50', unit: 'ms' },
-  conditionalP99: { name: '… p99', unit: 'ms' },
-  plainP50: { name: 'one client, plain write, p50', unit: 'ms' },
-  conditionalCost: { name: 'a conditional write beside a plain write', unit: 'times' },
-  manyKeys: { name: 'many keys, 64 clients', unit: '1/s' },
-  manyKeysP50: { name: '… p50', unit: 'ms' },
-  manyKeysP99: { name: '… p99', unit: 'ms' },
   oneKey: { name: 'increments of one key, 5 clients', unit: '1/s' },
   oneKeyP50: { name: '… p50, with retries', unit: 'ms' },
   oneKeyP99: { name: '… p99, with retries', unit: 'ms' },

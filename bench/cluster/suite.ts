@@ -130,7 +130,7 @@ async function collectSamples(
   const needsWarmUp = repeatedMeasurements.length > 0 || selectedNames.includes('overwrite');
   if (needsWarmUp) {
     // Our nodes warm up last, so that they do not cool down again while etcd warms up.
-    for (const cluster of clusters.toReversed()) samples.add(cluster, await warmUp(cluster, reportProgress));
+    for (const cluster of clusters.toReversed()) await warmUp(cluster, reportProgress);
   }
 
   for (let round = 1; round <= rounds; round += 1) {

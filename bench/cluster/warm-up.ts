@@ -8,7 +8,6 @@
 import { computeMedian } from '../suite.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { measureOneNodeWrites, measureSpreadWrites } from './measurements.ts';
-import type { Sample } from './metrics.ts';
 
 // Each round applies 4 s of load, so the warm-up takes between 48 s and 3 min.
 const MIN_ROUNDS = 12;
@@ -18,19 +17,16 @@ const MIN_RISE_FACTOR = 1.05;
 
 type WarmUpState = 'rising' | 'steady' | 'out of time';
 
-/** Warms up the cluster, and returns the write rates of the first round, in which the cluster was still cold. */
 export async function warmUp(
   cluster: ClusterUnderTest,
   reportProgress: (line: string) => void,
-): Promise<Sample> {
+): Promise<void> {
   const writeRates: number[] = [];
-  let coldSample: Sample | undefined;
 
   while (computeWarmUpState(writeRates) === 'rising') {
     // The clients first all write to one server, and are then spread over all servers.
     const { oneNode: oneNodeRate } = await measureOneNodeWrites(cluster);
     const { spread: spreadRate } = await measureSpreadWrites(cluster);
-    coldSample ??= { oneNodeCold: oneNodeRate, spreadCold: spreadRate };
 
     const meanRate = (oneNodeRate + spreadRate) / 2;
     writeRates.push(meanRate);
@@ -42,7 +38,6 @@ export async function warmUp(
   console.log(
     `${cluster.name}: the warm-up ended after ${writeRates.length} rounds (${computeWarmUpState(writeRates)})`,
   );
-  return coldSample ?? {};
 }
 
 /**

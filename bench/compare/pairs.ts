@@ -29,10 +29,15 @@ export async function runForBothBuilds<T>(
   return { new: await action('new'), old: await action('old') };
 }
 
-/** Creates a row for each measured metric, with the median of each build and the median of the pairs' ratios. */
+/**
+ * Creates a row for each measured metric, with the median of each build and the median of the pairs' ratios.
+ *
+ * @param referenceName What the table calls the old side of the pairs.
+ */
 export function createComparisonRows(
   metrics: ComparedMetrics,
   pairs: readonly Pair<Sample>[],
+  referenceName = 'old',
 ): readonly ResultRow[] {
   const rows: ResultRow[] = [];
   for (const [metricKey, metric] of Object.entries(metrics)) {
@@ -46,7 +51,7 @@ export function createComparisonRows(
 
     // If any measurement has failed, the ratio is NaN, which misses every threshold.
     const ratio = ratios.some(Number.isNaN) ? NaN : computeMedian(ratios);
-    const reference = { name: 'old', value: computeMedian(oldValues), ratio };
+    const reference = { name: referenceName, value: computeMedian(oldValues), ratio };
     rows.push({ ...metric, value: computeMedian(newValues), reference });
   }
   return rows;

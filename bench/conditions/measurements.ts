@@ -1,43 +1,11 @@
-/** Measures conditional writes, in the same way for our nodes and for etcd. */
+/** Measures conditional writes under contention and faults, in the same way for our nodes and for etcd. */
 import { computeQuantile } from '../../chaos/core/util/quantile.ts';
-import { SAMPLE_VALUE_JSON, SERVER_COUNT, type ClusterUnderTest } from '../cluster/cluster-under-test.ts';
-import { createUniqueKey, runClosedLoop } from '../cluster/load.ts';
+import { SAMPLE_VALUE_JSON, type ClusterUnderTest } from '../cluster/cluster-under-test.ts';
+import { createUniqueKey, runClosedLoop, writeIfAbsent } from '../cluster/load.ts';
 import { measureLongestGapMs } from '../cluster/measurements.ts';
 import type { Sample } from '../cluster/metrics.ts';
 
-const MANY_KEYS_CLIENT_COUNT = 64;
 const LOAD_MS = 2_000;
-
-/** Measures the latency of one client's conditional writes, and of its plain writes for comparison. */
-export async function measureUncontended(cluster: ClusterUnderTest): Promise<Sample> {
-  const leaderIndex = await cluster.findLeader();
-  const plain = await runClosedLoop(cluster, [leaderIndex], LOAD_MS / 2);
-  const { latenciesMs } = await runClosedLoop(withCreateOnly(cluster), [leaderIndex], LOAD_MS / 2);
-
-  const plainP50 = computeQuantile(plain.latenciesMs, 0.5);
-  const conditionalP50 = computeQuantile(latenciesMs, 0.5);
-  return {
-    plainP50,
-    conditionalP50,
-    conditionalP99: computeQuantile(latenciesMs, 0.99),
-    conditionalCost: conditionalP50 / plainP50,
-  };
-}
-
-/** Measures clients at all servers that each create their own keys. */
-export async function measureManyKeys(cluster: ClusterUnderTest): Promise<Sample> {
-  const serverIndexes = Array.from({ length: MANY_KEYS_CLIENT_COUNT }, (_, i) => i % SERVER_COUNT);
-  const { writeCount, writingSeconds, latenciesMs } = await runClosedLoop(
-    withCreateOnly(cluster),
-    serverIndexes,
-    LOAD_MS,
-  );
-  return {
-    manyKeys: writeCount / writingSeconds,
-    manyKeysP50: computeQuantile(latenciesMs, 0.5),
-    manyKeysP99: computeQuantile(latenciesMs, 0.99),
-  };
-}
 
 /**
  * Measures one client at each server, all of which increment the same counter.
@@ -113,9 +81,8 @@ async function measureFrozenRivalMs(cluster: ClusterUnderTest): Promise<number> 
 
 /** Returns a handle whose `put` has the condition that the key is new. */
 function withCreateOnly(cluster: ClusterUnderTest): ClusterUnderTest {
-  const put = async (serverIndex: number, key: string): Promise<void> => {
-    const { isWritten } = await cluster.compareAndSet(serverIndex, key, null, SAMPLE_VALUE_JSON);
-    if (!isWritten) throw new Error(`${cluster.name} has refused to create the new key ${key}`);
+  return {
+    ...cluster,
+    put: (serverIndex, key) => writeIfAbsent(cluster, serverIndex, key, SAMPLE_VALUE_JSON),
   };
-  return { ...cluster, put };
 }

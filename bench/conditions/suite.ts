@@ -1,6 +1,6 @@
 /**
- * The benchmark suite `conditions`, which compares our conditional writes with etcd's transactions. It uses the
- * clusters and the load of ../cluster, and ../README.md describes the method.
+ * The benchmark suite `conditions`, which compares our conditional writes with etcd's transactions under contention
+ * and faults. It uses the clusters and the load of ../cluster, and ../README.md describes the method.
  */
 import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
@@ -8,13 +8,7 @@ import { startAethel } from '../cluster/aethel.ts';
 import { readEtcdVersion, startEtcd } from '../cluster/etcd.ts';
 import { SampleCollector } from '../cluster/metrics.ts';
 import { createOnlyOption, type ResultRow, type Suite, type SuiteContext } from '../suite.ts';
-import { measureManyKeys, measureOneKey, measurePauses, measureUncontended } from './measurements.ts';
-
-const REPEATED_MEASUREMENTS = {
-  'one-client': measureUncontended,
-  'many-keys': measureManyKeys,
-  'one-key': measureOneKey,
-} as const;
+import { measureOneKey, measurePauses } from './measurements.ts';
 
 interface Options {
   readonly rounds: number;
@@ -25,7 +19,7 @@ interface Options {
 
 export const conditionsSuite: Suite<Options> = {
   name: 'conditions',
-  description: 'measure conditional writes on five nodes, compared with transactions on five members of etcd',
+  description: 'measure conditional writes under contention and faults, compared with transactions of etcd',
   options: [
     createWholeNumberOption(
       '--rounds <n>',
@@ -39,7 +33,7 @@ export const conditionsSuite: Suite<Options> = {
       0,
       100,
     ).default(6),
-    createOnlyOption([...Object.keys(REPEATED_MEASUREMENTS), 'pause']),
+    createOnlyOption(['one-key', 'pause']),
   ],
   run,
 };
@@ -58,18 +52,17 @@ async function run(
 
   try {
     // etcd is compiled ahead of time, so one load suffices to open its connections and grow its files.
-    if (etcd !== null) await measureManyKeys(etcd);
+    if (etcd !== null) await measureOneKey(etcd);
     for (let round = 1; round <= warmUp; round += 1) {
       reportProgress(`warming up, round ${round} of ${warmUp}`);
-      for (const measure of Object.values(REPEATED_MEASUREMENTS)) await measure(aethel);
+      await measureOneKey(aethel);
     }
 
     const samples = new SampleCollector();
-    const measurements = Object.entries(REPEATED_MEASUREMENTS).filter(([name]) => only.includes(name));
-    for (let round = 1; round <= rounds; round += 1) {
-      for (const [name, measure] of measurements) {
-        reportProgress(`${name}, round ${round} of ${rounds}`);
-        for (const cluster of clusters) samples.add(cluster, await measure(cluster));
+    if (only.includes('one-key')) {
+      for (let round = 1; round <= rounds; round += 1) {
+        reportProgress(`one-key, round ${round} of ${rounds}`);
+        for (const cluster of clusters) samples.add(cluster, await measureOneKey(cluster));
       }
     }
 
