@@ -23,7 +23,7 @@ import type { AdmissionControl } from './admission/admission-control.ts';
 import { createReadAccessChecks, createWriteAccessChecks } from './auth/auth.ts';
 import { makeChecksRecheckable, type RecheckableAccessChecks } from './auth/access-recheck.ts';
 import type { ApiTokens, ConfiguredTokens } from './auth/tokens.ts';
-import { createProblemHandler, rejectUnknownRoute } from './middleware/problems.ts';
+import { createProblemHandler, createProblemReporter, rejectUnknownRoute } from './middleware/problems.ts';
 import { applySecurityHeaders } from './middleware/security-headers.ts';
 import { isPublicPath } from './openapi/calls.ts';
 import { createBackupRouter } from './routes/backup.ts';
@@ -138,6 +138,7 @@ export function createApp(dependencies: AppDependencies, options: AppOptions): S
         from: request.socket.remoteAddress ?? null,
         detail,
       }),
+    reportProblem: createProblemReporter(dependencies.logger, dependencies.onProblem),
     ...accessChecks,
     closingSignal: serverClosing.signal,
     incarnation: options.incarnation ?? null,
@@ -168,7 +169,7 @@ export function createApp(dependencies: AppDependencies, options: AppOptions): S
   app.use(createBackupRouter(context, dependencies.logger));
   app.use(createDocsRouter(), createSwaggerUiRouter(context));
   app.use(rejectUnknownRoute);
-  app.use(createProblemHandler(dependencies.logger, dependencies.onProblem));
+  app.use(createProblemHandler(context.reportProblem));
 
   // Members are exempt from the server's limit on requests. The server recognises them with `claimsToBeMember`.
   const claimsToBeMember = dependencies.claimsToBeMember ?? (() => false);

@@ -18,13 +18,17 @@ interface PoolDescription {
 
 /** Describes each pool. The type requires an entry for every pool, so that no limit remains undocumented. */
 const POOL_DESCRIPTIONS: Readonly<Record<PoolName, PoolDescription>> = {
-  requests: { subject: 'requests in progress, including streams and long polls', unit: 'count' },
+  requests: {
+    subject: 'requests in progress, including streams, long polls and grouped writes',
+    unit: 'count',
+  },
   longPolls: { subject: 'long polls (`wait=`)', unit: 'count', whenFull: 'The node responds at once.' },
   eventStreams: { subject: 'clients of `/api/lattice/events` (`AETHEL_EVENT_STREAMS_MAX`)', unit: 'count' },
   watchers: { subject: 'clients of `/api/lattice/watch` (`AETHEL_WATCHERS_MAX`)', unit: 'count' },
   proofs: { subject: 'proofs in progress', unit: 'count' },
   pipelined: { subject: 'pipelined requests', unit: 'bytes', whenFull: 'The connection is closed.' },
   uploads: { subject: 'request bodies above 4 KiB', unit: 'bytes' },
+  groups: { subject: 'bodies of groups of writes above 4 KiB', unit: 'bytes' },
   largeWrites: { subject: 'large writes in progress', unit: 'bytes' },
   smallWrites: { subject: 'small writes in progress', unit: 'bytes' },
   pages: { subject: 'pages of listings', unit: 'bytes' },

@@ -117,7 +117,7 @@ export class AdmissionControl {
    */
   async acquire(
     poolName: PoolName,
-    request: IncomingMessage,
+    request: Pick<IncomingMessage, 'socket'>,
     weight: number,
     busyMessage: string,
   ): Promise<Lease> {

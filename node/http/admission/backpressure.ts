@@ -12,7 +12,9 @@
 import type { IncomingMessage } from 'node:http';
 import { REQUEST_OVERHEAD_BYTES } from '../../ports.ts';
 import { parseJsonBody, readJsonBytes } from '../request/body.ts';
+import type { RequestHead } from '../request/head.ts';
 import type { ExactJson } from '../request/json.ts';
+import { MAX_GROUP_BYTES } from '../schemas.ts';
 import { createUnavailableProblem, type AdmissionControl } from './admission-control.ts';
 import type { Lease } from './pool.ts';
 
@@ -56,29 +58,31 @@ export class Backpressure {
    *   can take thirty times as much memory as the body.
    * @throws HttpProblem if the body is invalid or no memory becomes available. Errors of `write` are passed on.
    */
-  async admitWriteWithBody(
+  admitWriteWithBody<T>(
     request: IncomingMessage,
     maxEntries: number,
-    write: (json: ExactJson) => Promise<void>,
-  ): Promise<void> {
-    // The lease stays undefined for a small body, which is read without a lease.
-    let uploadLease: Lease | undefined;
-    try {
-      // `readJsonBytes` calls the callback only for a large body, and waits for it before reading.
-      const body = await readJsonBytes(request, this.#maxBodyBytes, async (bodyBytes, abortRead) => {
-        uploadLease = await this.#admission.acquire('uploads', request, bodyBytes, BUSY_MESSAGE);
-        // The pool calls `evict` if the upload stalls while other writes are waiting.
-        const evict = (): void => abortRead(createUnavailableProblem(TOO_SLOW_MESSAGE));
-        return trackUploadProgress(uploadLease, bodyBytes, evict);
-      });
-      // The upload is complete, so the write can no longer be evicted for being slow.
-      uploadLease?.setEvictable(null);
+    write: (json: ExactJson) => Promise<T>,
+  ): Promise<T> {
+    return this.#runWithBody(request, 'uploads', this.#maxBodyBytes, (body) =>
+      this.#runWithWriteLease(request, estimateContentBytes(body.length, maxEntries), () =>
+        write(parseJsonBody(body)),
+      ),
+    );
+  }
 
-      const estimatedEntries = Math.min(maxEntries, Math.ceil(body.length / SHORTEST_ENTRY.length));
-      const contentBytes = BYTES_PER_ENTRY * estimatedEntries + BYTES_PER_BODY_BYTE * body.length;
-      await this.#runWithWriteLease(request, contentBytes, () => write(parseJsonBody(body)));
+  /** Reads the body of a group of writes. `runWrites` must pass each of them through `admitGroupedWrite`. */
+  admitGroup(request: IncomingMessage, runWrites: (json: ExactJson) => Promise<void>): Promise<void> {
+    const maxBytes = Math.min(MAX_GROUP_BYTES, this.#maxBodyBytes);
+    return this.#runWithBody(request, 'groups', maxBytes, (body) => runWrites(parseJsonBody(body)));
+  }
+
+  /** Admits one write of a group, with the leases that it would hold as a request of its own. */
+  async admitGroupedWrite<T>(request: RequestHead, bodyBytes: number, write: () => Promise<T>): Promise<T> {
+    const requestLease = await this.#admission.acquire('requests', request, 1, BUSY_MESSAGE);
+    try {
+      return await this.#runWithWriteLease(request, estimateContentBytes(bodyBytes, 1), write);
     } finally {
-      uploadLease?.release();
+      requestLease.release();
     }
   }
 
@@ -86,28 +90,58 @@ export class Backpressure {
    * Calls `write` when there is memory for `entryCount` entries. This method admits deletes whose keys are not listed
    * in a body.
    */
-  admitWriteWithoutBody(
+  admitWriteWithoutBody<T>(
     request: IncomingMessage,
     entryCount: number,
-    write: () => Promise<void>,
-  ): Promise<void> {
+    write: () => Promise<T>,
+  ): Promise<T> {
     return this.#runWithWriteLease(request, BYTES_PER_ENTRY * entryCount, write);
   }
 
-  async #runWithWriteLease(
+  async #runWithBody<T>(
     request: IncomingMessage,
+    poolName: 'uploads' | 'groups',
+    maxBytes: number,
+    run: (body: Uint8Array) => Promise<T>,
+  ): Promise<T> {
+    // The lease stays undefined for a small body, which is read without a lease.
+    let uploadLease: Lease | undefined;
+    try {
+      // `readJsonBytes` calls the callback only for a large body, and waits for it before reading.
+      const body = await readJsonBytes(request, maxBytes, async (bodyBytes, abortRead) => {
+        uploadLease = await this.#admission.acquire(poolName, request, bodyBytes, BUSY_MESSAGE);
+        // The pool calls `evict` if the upload stalls while other writes are waiting.
+        const evict = (): void => abortRead(createUnavailableProblem(TOO_SLOW_MESSAGE));
+        return trackUploadProgress(uploadLease, bodyBytes, evict);
+      });
+      // The upload is complete, so the write can no longer be evicted for being slow.
+      uploadLease?.setEvictable(null);
+
+      return await run(body);
+    } finally {
+      uploadLease?.release();
+    }
+  }
+
+  async #runWithWriteLease<T>(
+    request: RequestHead,
     contentBytes: number,
-    write: () => Promise<void>,
-  ): Promise<void> {
+    write: () => Promise<T>,
+  ): Promise<T> {
     const estimatedBytes = REQUEST_OVERHEAD_BYTES + contentBytes;
     const poolName = estimatedBytes <= MAX_SMALL_WRITE_BYTES ? 'smallWrites' : 'largeWrites';
     const lease = await this.#admission.acquire(poolName, request, estimatedBytes, BUSY_MESSAGE);
     try {
-      await write();
+      return await write();
     } finally {
       lease.release();
     }
   }
+}
+
+function estimateContentBytes(bodyBytes: number, maxEntries: number): number {
+  const estimatedEntries = Math.min(maxEntries, Math.ceil(bodyBytes / SHORTEST_ENTRY.length));
+  return BYTES_PER_ENTRY * estimatedEntries + BYTES_PER_BODY_BYTE * bodyBytes;
 }
 
 /**

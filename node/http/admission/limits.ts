@@ -36,8 +36,8 @@ const POOLS = {
   // The capacities of these pools are numbers of requests.
 
   /**
-   * Requests in progress, except for requests of health probes and members. The capacity of 0 is a placeholder:
-   * `resolveClientLimits` derives the real capacity from the number of connections.
+   * Requests in progress, except for requests of health probes and members. Each write of a group counts as a request.
+   * The capacity of 0 is a placeholder: `resolveClientLimits` derives it from the number of connections.
    */
   requests: { capacity: 0, ownerShare: 3 / 4 },
   /**
@@ -61,6 +61,11 @@ const POOLS = {
    * buffered up to 128 KiB of each waiting body.
    */
   uploads: { capacity: 32 * MIB, maxQueueLength: 256, maxWaitMs: 10_000, maxStallMs: 1_000 },
+  /**
+   * The bodies of groups of writes above 4 KiB, until their last response. They have their own pool, so that the small
+   * writes of a group never wait behind a bulk load.
+   */
+  groups: { capacity: 8 * MIB, maxQueueLength: 256, maxWaitMs: 10_000, maxStallMs: 1_000 },
   /** Large writes from parsing until the response, weighted by their estimated memory. */
   largeWrites: { capacity: 48 * MIB, maxQueueLength: 4_096, maxWaitMs: 10_000 },
   /**

@@ -4,7 +4,7 @@ import { useClosables } from '../../../test/support/closables.ts';
 import { createReadAccessChecks, createWriteAccessChecks, type ReadAccessOptions } from './auth.ts';
 import { call } from '../../test/support/http-client.ts';
 import { isLoopbackAddress } from './host-names.ts';
-import { createProblemHandler } from '../middleware/problems.ts';
+import { createProblemHandler, createProblemReporter } from '../middleware/problems.ts';
 import { HttpServer } from '../server/server.ts';
 import type { ConfiguredTokens } from './tokens.ts';
 
@@ -127,7 +127,9 @@ async function serve(check: (request: IncomingMessage) => unknown): Promise<numb
     response.json({});
   });
   const ignore = (): void => undefined;
-  app.use(createProblemHandler({ error: ignore, warn: ignore, info: ignore, debug: ignore }));
+  app.use(
+    createProblemHandler(createProblemReporter({ error: ignore, warn: ignore, info: ignore, debug: ignore })),
+  );
   const server = new HttpServer({ host: '127.0.0.1', port: 0 });
   server.attachApp(app);
   servers.push(server);

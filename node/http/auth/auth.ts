@@ -15,6 +15,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead } from '../request/head.ts';
 import { createHostCheck, isLoopbackAddress } from './host-names.ts';
 import { canReadPath, isStatusPath } from './read-rights.ts';
 import {
@@ -75,9 +76,9 @@ export interface WriteAccessChecks {
    * Returns a string that distinguishes this writer from other writers, or an empty string if no token is configured.
    * The string may be the client's token, so it must not be logged.
    */
-  readonly getCredential: (request: IncomingMessage) => string;
+  readonly getCredential: (request: RequestHead) => string;
   /** Returns the name of the writer's token or certificate. Unlike the token, it can be the same on all nodes. */
-  readonly getWriterName: (request: IncomingMessage) => string;
+  readonly getWriterName: (request: RequestHead) => string;
   /**
    * Returns the operator's name for the audit log.
    *
@@ -144,7 +145,7 @@ export function createReadAccessChecks(
  * @param tokens The configured tokens. They are read again for each request, because a reload may change them.
  */
 export function createWriteAccessChecks(tokens: ConfiguredTokens): WriteAccessChecks {
-  const authenticateWriter = (request: IncomingMessage): Rights => {
+  const authenticateWriter = (request: RequestHead): Rights => {
     // The marker below names a statement that tests replace to plant a bug (see gate/faults/byzantine/edits.ts).
     // mutation point: check-writer
     if (hasTokens(tokens)) return authenticate(request, tokens);
@@ -202,7 +203,7 @@ function isClosedPath(path: string, options: ReadAccessOptions): boolean {
  *
  * @throws HttpProblem `unauthorized` (401) if the client has no valid credentials.
  */
-function authenticate(request: IncomingMessage, tokens: ConfiguredTokens): Rights {
+function authenticate(request: RequestHead, tokens: ConfiguredTokens): Rights {
   const rights = findClientRights(request, tokens);
   if (rights !== null) return rights;
 
@@ -232,7 +233,7 @@ function authenticate(request: IncomingMessage, tokens: ConfiguredTokens): Right
  * A browser sends its client certificate on behalf of any web page, including an attacker's page. The certificate is
  * therefore ignored if the request comes from an untrusted page.
  */
-function findClientRights(request: IncomingMessage, tokens: ConfiguredTokens): Rights | null {
+function findClientRights(request: RequestHead, tokens: ConfiguredTokens): Rights | null {
   const bearerToken = findBearerToken(request);
   if (bearerToken !== null) return findTokenRights(bearerToken, tokens);
 
@@ -259,13 +260,13 @@ function findCertificateCommonName(socket: TLSSocket): string | null {
   return commonNameCache.get(socket) ?? null;
 }
 
-function findBearerToken({ headers }: IncomingMessage): string | null {
+function findBearerToken({ headers }: RequestHead): string | null {
   const match = /^Bearer +(\S+) *$/i.exec(headers.authorization ?? '');
   return match?.[1] ?? null;
 }
 
 /** A node without a token lets every client write, except for the web pages of other sites. */
-function assertCanWriteWithoutToken(request: IncomingMessage): void {
+function assertCanWriteWithoutToken(request: RequestHead): void {
   if (!isFromUntrustedPage(request)) return;
   throw new HttpProblem(
     'forbidden',
@@ -279,7 +280,7 @@ function assertCanWriteWithoutToken(request: IncomingMessage): void {
  * Browsers send the Origin header with every write. Some browsers omit it in special cases, but then they send
  * Sec-Fetch-Site. Clients that are not browsers send neither header.
  */
-function isFromUntrustedPage({ headers }: IncomingMessage): boolean {
+function isFromUntrustedPage({ headers }: RequestHead): boolean {
   const { origin, host = '' } = headers;
   const fetchSite = headers['sec-fetch-site'];
   // The value `none` means that the user has made the request, for example by typing the URL.

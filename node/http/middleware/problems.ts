@@ -9,7 +9,7 @@
  * HTTP methods, and security-headers.ts for the headers of every response.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { ErrorRequestHandler, RequestHandler } from 'express';
+import type { ErrorRequestHandler, Request, RequestHandler } from 'express';
 import type { z } from 'zod';
 import {
   HttpProblem,
@@ -55,16 +55,15 @@ export const rejectUnknownRoute: RequestHandler = ({ path }) => {
   );
 };
 
-/**
- * Creates the app's error handler, which sends each error as a problem and logs unexpected errors.
- *
- * @param onProblem Called for every problem, even if the problem can no longer be sent.
- */
-export function createProblemHandler(
+/** Converts the failure of a request to a problem, and logs the failure if it is unexpected. */
+export type ReportProblem = (error: unknown, request: Request) => HttpProblem;
+
+/** @param onProblem Called for every problem, even if the problem can no longer be sent. */
+export function createProblemReporter(
   logger: Logger,
   onProblem?: (problem: HttpProblem, clientAddress?: string) => void,
-): ErrorRequestHandler {
-  return (error: unknown, request, response, next) => {
+): ReportProblem {
+  return (error, request) => {
     const problem = toHttpProblem(error);
     onProblem?.(problem, request.socket.remoteAddress);
 
@@ -76,6 +75,14 @@ export function createProblemHandler(
         error: formatErrorWithStack(error),
       });
     }
+    return problem;
+  };
+}
+
+/** Creates the app's error handler, which sends each error as a problem. */
+export function createProblemHandler(reportProblem: ReportProblem): ErrorRequestHandler {
+  return (error: unknown, request, response, next) => {
+    const problem = reportProblem(error, request);
 
     // If the response has already begun, the default handler of Express closes the connection instead.
     if (response.headersSent) return next(error);

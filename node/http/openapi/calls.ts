@@ -254,7 +254,8 @@ export const CALLS: readonly ApiCall[] = [
     description:
       `Works like \`PUT\` and \`DELETE ${KEY_PATH}\`, which are not safe behind a proxy. A proxy may rewrite ` +
       'the key in their path. A proxy may also retry them at another node, and then report 412 or 404 for a ' +
-      'write that was applied.',
+      'write that was applied. The response header `Aethel-Write-Groups: true` announces that the node has ' +
+      '`POST /api/lattice/write-group`.',
     query: WriteQuery,
     body: schemas.EntryRequest,
     responses: {
@@ -264,6 +265,27 @@ export const CALLS: readonly ApiCall[] = [
     },
     problems: [...WRITE_PROBLEMS, ...DECISION_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditionalHeaders: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/write-group',
+    id: 'writeGroup',
+    tag: 'Keys',
+    summary: 'Send several independent writes in one request',
+    description:
+      `Performs each write like a request of its own to \`POST ${ENTRY_PATH}\`, with the token and the query of ` +
+      'this request. Unlike in a batch, each write has its own condition and outcome, and counts against the limits ' +
+      'as one request. A retry with the same `Idempotency-Key` is recognised inside and outside a group.\n\nA group ' +
+      `has at most ${schemas.MAX_GROUP_WRITES} writes and ${schemas.MAX_GROUP_BYTES / 1024} KiB, and each key ` +
+      'only once. If a write is invalid or forbidden, the whole request gets a status of 400 to 499, and nothing ' +
+      'is written.\n\nOtherwise the response has one line of JSON for each write, which is sent as soon as that ' +
+      'write has ended. The line has the `index` of the write, and the `status`, the `headers` and the `body` of ' +
+      'its response. The body is a string with JSON text. If the response ends without the line of a write, that ' +
+      'write may or may not have been applied.',
+    query: WriteQuery,
+    body: schemas.WriteGroupRequest,
+    responses: { 200: 'One line for each write, as `application/x-ndjson`.' },
+    problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS, 'invalid-key'],
   },
   {
     method: 'post',

@@ -79,6 +79,14 @@ export const EXAMPLES: Readonly<Record<string, CallExample>> = {
   putKey: { body: { value: SAMPLE_VALUE }, response: SAMPLE_WRITE_RESPONSE },
   deleteKey: { response: SAMPLE_WRITE_RESPONSE },
   writeEntry: { body: { key: 'user/ada', value: SAMPLE_VALUE }, response: SAMPLE_WRITE_RESPONSE },
+  writeGroup: {
+    body: {
+      writes: [
+        { key: 'owner', value: 'ada', headers: { 'if-none-match': '*' } },
+        { key: 'user/bob', delete: true },
+      ],
+    },
+  },
   deletePrefix: {
     body: { prefix: 'session/' },
     response: {

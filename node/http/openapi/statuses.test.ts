@@ -34,6 +34,7 @@ const tombstones = { tombstones: [Buffer.from(tombstone.bytes).toString('base64'
 const restore = { merkle_root: ROOT, peer_id: '12D3KooWFakeNode', timestamp: 1, delete_others: false };
 const gap = { gap: '0'.repeat(32), reason: 'new disk' };
 const entry = { key: 'k', value: 1 };
+const group = { writes: [entry] };
 const prefix = { prefix: 'k' };
 const batch = { entries: [{ key: 'a', value: 1 }] };
 
@@ -175,6 +176,13 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     413: { more: { body: BIG } },
     415: { more: { body: entry, headers: { 'Content-Type': 'text/plain' } } },
     ...withBody({ 200: { given: present }, 201: {}, 412: MISMATCH, ...WRITES }, entry),
+  },
+  'post /api/lattice/write-group': {
+    200: { more: { body: group } },
+    401: { more: { body: group }, options: { apiToken: 'secret' } },
+    403: { more: { body: group, headers: { Origin: 'https://evil.example' } } },
+    413: { more: { body: BIG } },
+    415: { more: { body: group, headers: { 'Content-Type': 'text/plain' } } },
   },
   'post /api/lattice/delete-prefix': {
     413: { more: { body: BIG } },

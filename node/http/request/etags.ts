@@ -3,9 +3,9 @@
  * HTTP API. Each header contains either `*` or a list of quoted entity tags. In this API, an entity tag is the version
  * of a key or the Merkle root of the whole state.
  */
-import type { IncomingMessage } from 'node:http';
 import type { Precondition } from '../../protocol/inputs-effects.ts';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead } from './head.ts';
 
 const MAX_TAGS = 64;
 /**
@@ -25,7 +25,7 @@ export function formatEtag(version: string): string {
 }
 
 /** Parses If-None-Match. Weak tags are included, because RFC 9110 requires the weak comparison for this header. */
-export function parseIfNoneMatch(request: IncomingMessage): EntityTags {
+export function parseIfNoneMatch(request: RequestHead): EntityTags {
   const header = request.headers['if-none-match'];
   return header === undefined ? null : parseTags('If-None-Match', header, 'weak');
 }
@@ -34,13 +34,13 @@ export function parseIfNoneMatch(request: IncomingMessage): EntityTags {
  * Parses If-Match. Weak tags are omitted, because this header uses the strong comparison, in which weak tags never
  * match.
  */
-export function parseIfMatch(request: IncomingMessage): EntityTags {
+export function parseIfMatch(request: RequestHead): EntityTags {
   const header = request.headers['if-match'];
   return header === undefined ? null : parseTags('If-Match', header, 'strong');
 }
 
 /** Returns the precondition of a write, or null if the request has neither If-Match nor If-None-Match. */
-export function parsePrecondition(request: IncomingMessage): Precondition | null {
+export function parsePrecondition(request: RequestHead): Precondition | null {
   const ifMatchTags = parseIfMatch(request);
   const ifNoneMatchTags = parseIfNoneMatch(request);
   if (ifMatchTags === null && ifNoneMatchTags === null) return null;
@@ -55,7 +55,7 @@ export function parsePrecondition(request: IncomingMessage): Precondition | null
  * Returns a hint to append to the message of a failed precondition if If-Match contains a weak tag. Otherwise, returns
  * an empty string.
  */
-export function getWeakTagHint({ headers }: IncomingMessage): string {
+export function getWeakTagHint({ headers }: RequestHead): string {
   const hasWeakTag = /(^|[\t ,])W\//.test(headers['if-match'] ?? '');
   if (!hasWeakTag) return '';
   return ' A weak tag (W/"…") never matches If-Match (RFC 9110, 13.1.1): send it without W/.';

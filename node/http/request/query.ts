@@ -3,10 +3,10 @@
  * parameter, has an unknown parameter, or contains invalid percent-encoding. With a lenient parser, a misspelt
  * `wiat=30` or a second `mode=` would go unnoticed.
  */
-import type { IncomingMessage } from 'node:http';
 import type { RequestHandler } from 'express';
 import type { z } from 'zod';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead } from './head.ts';
 import { describeValidationIssues } from '../middleware/problems.ts';
 import { NoQuery } from '../schemas.ts';
 
@@ -20,7 +20,7 @@ export const rejectQueryParameters: RequestHandler = (request, _response, next) 
 };
 
 /** Returns the request's query parameters. Throws an HttpProblem if they do not match the schema. */
-export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema: S): z.infer<S> {
+export function parseQuery<S extends z.ZodType>(request: RequestHead, schema: S): z.infer<S> {
   const parameters = Object.fromEntries(parseQueryParameters(request));
   const result = schema.safeParse(parameters);
   if (!result.success)
@@ -34,7 +34,7 @@ export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema
  *
  * @throws HttpProblem if a parameter appears twice or its percent-encoding is invalid.
  */
-export function parseQueryParameters(request: IncomingMessage): ReadonlyMap<string, string> {
+export function parseQueryParameters(request: RequestHead): ReadonlyMap<string, string> {
   const parameters = new Map<string, string>();
   const url = request.url ?? '';
   const separatorIndex = url.indexOf('?');

@@ -1,7 +1,7 @@
 /** Determines who checks the condition of a write: a majority of the members (ADR 99), or only this node. */
 import { hash } from 'node:crypto';
-import type { IncomingMessage } from 'node:http';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead } from '../request/head.ts';
 import type { Precondition, WriteEntry } from '../../protocol/inputs-effects.ts';
 import { WRITE_ID_LENGTH } from '../../protocol/votes.ts';
 import type { RouteContext } from './context.ts';
@@ -14,7 +14,7 @@ export type ConditionScope = 'majority' | 'local';
  *
  * @throws HttpProblem if the header has another value.
  */
-export function parseConditionScope({ headers }: IncomingMessage): ConditionScope {
+export function parseConditionScope({ headers }: RequestHead): ConditionScope {
   const scope = String(headers['aethel-condition'] ?? 'majority').toLowerCase();
   if (scope === 'majority' || scope === 'local') return scope;
   throw new HttpProblem('bad-request', 'Aethel-Condition: must be majority or local.');
@@ -23,7 +23,7 @@ export function parseConditionScope({ headers }: IncomingMessage): ConditionScop
 /** Returns the precondition with the client's choice of who checks it. */
 export function addConditionScope(
   { getWriterName }: Pick<RouteContext, 'getWriterName'>,
-  request: IncomingMessage,
+  request: RequestHead,
   entry: WriteEntry,
   precondition: Precondition,
 ): Precondition {

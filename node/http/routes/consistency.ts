@@ -10,9 +10,9 @@
  *
  * @see Terry et al.: Session Guarantees for Weakly Consistent Replicated Data, 1994
  */
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead, ResponseHead } from '../request/head.ts';
 import type { LatticeApi, WriteSpan } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 
@@ -37,7 +37,7 @@ const RETRYABLE_PROBLEM_OPTIONS = { headers: { 'Retry-After': '1' }, extra: { ac
  */
 export function runWhenConsistent<T>(
   api: LatticeApi,
-  response: ServerResponse,
+  response: ResponseHead,
   action: () => T | Promise<T>,
 ): T | Promise<T> {
   checkClusterContact(api, response);
@@ -52,7 +52,7 @@ export function runWhenConsistent<T>(
  *
  * @throws HttpProblem if the node is cut off and the client has required contact.
  */
-export function checkClusterContact(api: LatticeApi, response: ServerResponse): void {
+export function checkClusterContact(api: LatticeApi, response: ResponseHead): void {
   // The header is parsed first, so that a malformed value is refused even if the node is not cut off.
   const mustHaveContact = isContactRequired(response.req);
   if (!api.isCutOff()) return;
@@ -72,7 +72,7 @@ export function checkClusterContact(api: LatticeApi, response: ServerResponse): 
  */
 export function buildSessionHeader(
   api: LatticeApi,
-  { headers }: IncomingMessage,
+  { headers }: RequestHead,
   writes: Parameters<LatticeApi['computeSpans']>[0],
 ): Readonly<Record<string, string>> {
   if (headers['aethel-session'] === undefined) return {};
@@ -85,7 +85,7 @@ export function buildSessionHeader(
 }
 
 /** Returns whether the request has `Aethel-Require: contact`. Throws an HttpProblem if the header has another value. */
-export function isContactRequired({ headers }: IncomingMessage): boolean {
+export function isContactRequired({ headers }: RequestHead): boolean {
   const requirement = headers['aethel-require'];
   if (requirement === undefined) return false;
   if (requirement === 'contact') return true;
@@ -101,7 +101,7 @@ export function isContactRequired({ headers }: IncomingMessage): boolean {
  *
  * @throws HttpProblem if the header is malformed.
  */
-export function parseSessionHeader({ headers }: IncomingMessage): readonly WriteSpan[] {
+export function parseSessionHeader({ headers }: RequestHead): readonly WriteSpan[] {
   const header = String(headers['aethel-session'] ?? 'new');
   if (header === 'new') return [];
 

@@ -8,6 +8,7 @@ import type { LatticeApi, OperatorAction } from '../../ports.ts';
 import type { AdmissionControl } from '../admission/admission-control.ts';
 import type { IdempotencyOptions } from './idempotency-cache.ts';
 import type { ReadAccessChecks, WriteAccessChecks } from '../auth/auth.ts';
+import type { ReportProblem } from '../middleware/problems.ts';
 
 /** Everything that the routes need from the app, including the access checks. */
 export interface RouteContext extends WriteAccessChecks, ReadAccessChecks {
@@ -25,6 +26,7 @@ export interface RouteContext extends WriteAccessChecks, ReadAccessChecks {
     action: OperatorAction['action'],
     detail?: Readonly<Record<string, unknown>>,
   ) => void;
+  readonly reportProblem: ReportProblem;
   /** Aborted when the server begins to close. */
   readonly closingSignal: AbortSignal;
   /**

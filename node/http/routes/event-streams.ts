@@ -15,7 +15,7 @@ import type { RouteContext } from './context.ts';
 export const MAX_STALLED_HEARTBEATS = 4;
 
 /** Without these headers, proxies would delay events in order to buffer or compress them. */
-const NO_BUFFERING_HEADERS = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
+export const NO_BUFFERING_HEADERS = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
 
 /** The pools (see admission/limits.ts) that limit the number of concurrent streams. */
 type StreamPoolName = 'eventStreams' | 'watchers';

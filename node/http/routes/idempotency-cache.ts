@@ -13,9 +13,9 @@
  * @see draft-ietf-httpapi-idempotency-key-header
  */
 import { hash } from 'node:crypto';
-import type { IncomingMessage } from 'node:http';
 import { LRUCache } from 'lru-cache';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead } from '../request/head.ts';
 
 /** The response to a successful write, ready to be sent. */
 export interface SerializedResponse {
@@ -65,11 +65,11 @@ export const REPLAYED_HEADER = { 'Idempotency-Replayed': 'true' };
 /** Remembers the responses to writes that have an `Idempotency-Key` header. */
 export class IdempotencyCache {
   readonly #options: IdempotencyOptions;
-  readonly #getCredential: (request: IncomingMessage) => string;
+  readonly #getCredential: (request: RequestHead) => string;
   /** Only authorised requests reach the cache, so this map has at most one entry for each configured credential. */
   readonly #cachesByCredential = new Map<string, CredentialCache>();
 
-  constructor(getCredential: (request: IncomingMessage) => string, options: IdempotencyOptions) {
+  constructor(getCredential: (request: RequestHead) => string, options: IdempotencyOptions) {
     this.#getCredential = getCredential;
     this.#options = options;
   }
@@ -83,7 +83,7 @@ export class IdempotencyCache {
    * @throws HttpProblem if the idempotency key was used for a different request. Errors of `write` are passed on.
    */
   writeOnce(
-    request: IncomingMessage,
+    request: RequestHead,
     serializeContent: () => string,
     write: () => Promise<SerializedResponse>,
   ): Promise<SerializedResponse> {
@@ -171,7 +171,7 @@ export class IdempotencyCache {
  *
  * @throws HttpProblem if the header is malformed.
  */
-export function parseIdempotencyKey({ headers }: IncomingMessage): string | null {
+export function parseIdempotencyKey({ headers }: RequestHead): string | null {
   const header = headers['idempotency-key'];
   if (header === undefined) return null;
 
@@ -197,7 +197,7 @@ async function replayResponse(earlierEntry: CacheEntry, fingerprint: string): Pr
 }
 
 /** Hashes the parts in which two requests must agree to count as the same request. */
-function computeFingerprint({ method, url, headers }: IncomingMessage, content: string): string {
+function computeFingerprint({ method, url, headers }: RequestHead, content: string): string {
   const conditions = ['if-match', 'if-none-match', 'aethel-condition'].map((name) => headers[name] ?? null);
   return hash('sha256', JSON.stringify([method, url, conditions, content]), 'base64');
 }

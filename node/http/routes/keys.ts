@@ -1,5 +1,5 @@
 /**
- * The routes that read and write keys: one at a time, in batches, and by prefix. app.ts mounts them.
+ * The routes that read and write keys: one at a time, in groups, in batches, and by prefix. app.ts mounts them.
  *
  * A write passes these steps:
  *
@@ -41,6 +41,7 @@ import {
   getWeakTagHint,
 } from '../request/etags.ts';
 import { IdempotencyCache, REPLAYED_HEADER, type SerializedResponse } from './idempotency-cache.ts';
+import type { ResponseHead } from '../request/head.ts';
 import type { ExactJson } from '../request/json.ts';
 import { HttpProblem } from '../../errors.ts';
 import { describeValidationIssues } from '../middleware/problems.ts';
@@ -64,6 +65,7 @@ import {
   formatProofField,
   formatReplacedRecords,
 } from './views.ts';
+import { ENTRY_PATH, serveWriteGroup, WRITE_GROUP_PATH } from './write-groups.ts';
 import {
   parseAckDemand,
   formatAckFields,
@@ -104,32 +106,47 @@ export function createKeyRouter(context: RouteContext): Router {
       const { proof } = parseQuery(request, EntryQuery);
       return reader.handleGet(request, response, request.params.key, proof === '1');
     })
-    .put((request, response) => writer.handlePut(request, response, request.params.key))
-    .delete((request, response) => writer.handleDelete(request, response, request.params.key))
+    .put(async (request, response) =>
+      send(response, await writer.handlePut(request, response, request.params.key)),
+    )
+    .delete(async (request, response) =>
+      send(response, await writer.handleDelete(request, response, request.params.key)),
+    )
     .all(rejectMethodsExcept('GET, HEAD, PUT, DELETE'));
 
   // This route offers the same operations with the key in the query or the body, because proxies may rewrite paths.
   router
-    .route('/api/lattice/entry')
+    .route(ENTRY_PATH)
     .get((request, response) => {
       const { key, proof } = parseQuery(request, KeyQuery);
       return reader.handleGet(request, response, key, proof === '1');
     })
-    .post((request, response) => writer.handlePostEntry(request, response))
+    .post(async (request, response) => send(response, await writer.handlePostEntry(request, response)))
     .all(rejectMethodsExcept('GET, HEAD, POST'));
+
+  router
+    .route(WRITE_GROUP_PATH)
+    .post((request, response) => writer.handleGroup(request, response))
+    .all(rejectMethodsExcept('POST'));
 
   router
     .route('/api/lattice/state')
     .get(createStateHandler(context))
-    .post((request, response) => writer.handleBatch(request, response))
+    .post(async (request, response) => send(response, await writer.handleBatch(request, response)))
     .all(rejectMethodsExcept('GET, HEAD, POST'));
 
   router
     .route('/api/lattice/delete-prefix')
-    .post((request, response) => writer.handleDeletePrefix(request, response))
+    .post(async (request, response) => send(response, await writer.handleDeletePrefix(request, response)))
     .all(rejectMethodsExcept('POST'));
 
   return router;
+}
+
+function send(response: Response, { status, headers, text }: SerializedResponse): void {
+  response.status(status).set(headers);
+  // `end` is faster than Express's `send`, which would parse the content type again for every response.
+  response.setHeader('Content-Type', JSON_CONTENT_TYPE).end(text);
 }
 
 /** Handles the reads of single keys. */
@@ -233,7 +250,7 @@ class KeyWriter {
   }
 
   /** Writes the key that the path names. */
-  handlePut(request: Request, response: Response, key: string): Promise<void> {
+  handlePut(request: Request, response: Response, key: string): Promise<SerializedResponse> {
     const { limits } = this.#context;
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertValidKey(key, limits);
@@ -243,12 +260,12 @@ class KeyWriter {
 
     return this.#backpressure.admitWriteWithBody(request, SINGLE_ENTRY_COUNT, (json) => {
       const entry = createPutEntry(key, validateBody(json, PutRequest), json, limits);
-      return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
+      return this.#writeSingleEntry(response, entry, precondition, ackDemand);
     });
   }
 
   /** Deletes the key that the path names. */
-  handleDelete(request: Request, response: Response, key: string): Promise<void> {
+  handleDelete(request: Request, response: Response, key: string): Promise<SerializedResponse> {
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertValidKey(key, this.#context.limits);
     assertKeyIsWritable(writablePrefixes, key);
@@ -256,24 +273,44 @@ class KeyWriter {
 
     // An entry with the value null is a delete.
     return this.#backpressure.admitWriteWithoutBody(request, SINGLE_ENTRY_COUNT, () =>
-      this.#writeSingleEntry(request, response, { key, value: null }, precondition, ackDemand),
+      this.#writeSingleEntry(response, { key, value: null }, precondition, ackDemand),
     );
   }
 
   /** Writes or deletes the key that the body names. */
-  handlePostEntry(request: Request, response: Response): Promise<void> {
+  handlePostEntry(request: Request, response: Response): Promise<SerializedResponse> {
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     const precondition = parsePrecondition(request);
+    // The client library sends groups only to an endpoint that has announced them.
+    response.setHeader('Aethel-Write-Groups', 'true');
 
     return this.#backpressure.admitWriteWithBody(request, SINGLE_ENTRY_COUNT, (json) => {
       const entry = toWriteEntry(validateBody(json, EntryRequest), json, this.#context.limits);
       assertKeyIsWritable(writablePrefixes, entry.key);
-      return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
+      return this.#writeSingleEntry(response, entry, precondition, ackDemand);
+    });
+  }
+
+  /** Performs each write of a group as `handlePostEntry` would, and sends the responses. */
+  handleGroup(request: Request, response: Response): Promise<void> {
+    const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
+
+    return serveWriteGroup(this.#context, this.#backpressure, response, {
+      toEntries: (requests, json) => {
+        const entries = toDistinctWriteEntries(requests, json, this.#context.limits);
+        for (const { key } of entries) {
+          assertKeyIsWritable(writablePrefixes, key);
+          assertNotDotSegment(key);
+        }
+        return entries;
+      },
+      write: (responseHead, entry, precondition) =>
+        this.#writeSingleEntry(responseHead, entry, precondition, ackDemand),
     });
   }
 
   /** Writes or deletes all keys that the body lists. */
-  handleBatch(request: Request, response: Response): Promise<void> {
+  handleBatch(request: Request, response: Response): Promise<SerializedResponse> {
     const { limits } = this.#context;
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertNoConditionalHeaders(request);
@@ -282,12 +319,12 @@ class KeyWriter {
       // mutation point: read-batch
       const entries = parseBatch(json, limits);
       for (const { key } of entries) assertKeyIsWritable(writablePrefixes, key);
-      return this.#writeAndRespond(response, entries, () => this.#writeBatch(request, entries, ackDemand));
+      return this.#writeOnce(response, entries, () => this.#writeBatch(request, entries, ackDemand));
     });
   }
 
   /** Deletes one batch of the keys with a prefix. The client continues by sending `next_after` back as `after`. */
-  async handleDeletePrefix(request: Request, response: Response): Promise<void> {
+  async handleDeletePrefix(request: Request, response: Response): Promise<SerializedResponse> {
     const { api } = this.#context;
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertNoConditionalHeaders(request);
@@ -309,8 +346,8 @@ class KeyWriter {
       const deletes = page.keys.map((key): WriteEntry => ({ key, value: null, skipIfAbsent: true }));
       return this.#writeBatch(request, deletes, ackDemand, `,"next_after":${JSON.stringify(page.next)}`);
     };
-    await this.#backpressure.admitWriteWithoutBody(request, MAX_BATCH_ENTRIES, () =>
-      this.#writeAndRespond(response, [prefix, after], deleteNextBatch),
+    return this.#backpressure.admitWriteWithoutBody(request, MAX_BATCH_ENTRIES, () =>
+      this.#writeOnce(response, [prefix, after], deleteNextBatch),
     );
   }
 
@@ -322,39 +359,31 @@ class KeyWriter {
   }
 
   /**
-   * Runs a write and sends its response. If the request repeats an earlier request with the same `Idempotency-Key`, the
-   * earlier response is sent instead.
+   * Runs a write and returns its response. If the request repeats an earlier request with the same `Idempotency-Key`,
+   * the earlier response is returned instead.
    *
    * @param content What the request writes. The idempotency cache compares it to recognise a repetition.
    */
-  async #writeAndRespond(
-    response: Response,
+  #writeOnce(
+    response: ResponseHead,
     content: unknown,
     runWrite: () => Promise<SerializedResponse>,
-  ): Promise<void> {
+  ): Promise<SerializedResponse> {
     const serializeContent = (): string => JSON.stringify(content);
     const writeWhenConsistent = (): Promise<SerializedResponse> =>
       Promise.resolve(runWhenConsistent(this.#context.api, response, runWrite));
-    const result = await this.#idempotencyCache.writeOnce(
-      response.req,
-      serializeContent,
-      writeWhenConsistent,
-    );
-
-    response.status(result.status).set(result.headers);
-    // `end` is faster than Express's `send`, which would parse the content type again for every response.
-    response.setHeader('Content-Type', JSON_CONTENT_TYPE).end(result.text);
+    return this.#idempotencyCache.writeOnce(response.req, serializeContent, writeWhenConsistent);
   }
 
-  /** Writes or deletes one key, and sends the response. */
+  /** Writes or deletes one key. */
   #writeSingleEntry(
-    request: Request,
-    response: Response,
+    response: ResponseHead,
     entry: WriteEntry,
     precondition: Precondition | null,
     ackDemand: AckRequirement | null,
-  ): Promise<void> {
-    return this.#writeAndRespond(response, entry, async () => {
+  ): Promise<SerializedResponse> {
+    const request = response.req;
+    return this.#writeOnce(response, entry, async () => {
       const scopedCondition = precondition && addConditionScope(this.#context, request, entry, precondition);
       const outcome = await performWrite(this.#context, request, [entry], scopedCondition, ackDemand);
       const [writtenEntry] = outcome.written;
@@ -379,7 +408,7 @@ class KeyWriter {
   }
 
   /**
-   * Writes several entries at once, and returns the response without sending it.
+   * Writes several entries at once.
    *
    * @param extraFields JSON text to append to the fields of the response. It must begin with a comma.
    */
@@ -403,15 +432,23 @@ class KeyWriter {
 
 /** Validates the body of a batch, and converts it to the entries that the node writes. */
 function parseBatch(json: ExactJson, limits: RouteLimits): readonly WriteEntry[] {
-  const batch = validateBody(json, BatchRequest);
+  return toDistinctWriteEntries(validateBody(json, BatchRequest).entries, json, limits);
+}
+
+/** Works like `toWriteEntry` for several writes, and refuses a key that appears twice. */
+function toDistinctWriteEntries(
+  requests: readonly EntryRequest[],
+  json: ExactJson,
+  limits: RouteLimits,
+): readonly WriteEntry[] {
   const seenKeys = new Set<string>();
-  return batch.entries.map((entry) => {
+  return requests.map((entry) => {
     const { key } = entry;
     if (seenKeys.has(key)) {
       const shownKey = key.slice(0, MAX_QUOTED_KEY_LENGTH);
       throw new HttpProblem(
         'bad-request',
-        `Body: the key ${shownKey} appears twice. A batch may contain each key only once.`,
+        `Body: the key ${shownKey} appears twice. A batch or a group may contain each key only once.`,
       );
     }
     seenKeys.add(key);
@@ -476,8 +513,8 @@ function assertValidKey(key: string, limits: RouteLimits): void {
 
 /**
  * Refuses to write the keys `.` and `..`. Clients that follow the URL standard treat them as relative path segments,
- * even when they are encoded as `%2E`, so those clients could never read such a key. Deletes are not checked, so that
- * such a key can be removed if it arrives from another node.
+ * even when they are encoded as `%2E`, so those clients could never read such a key. Deletes outside groups are not
+ * checked, so that such a key can be removed if it arrives from another node.
  */
 function assertNotDotSegment(key: string): void {
   if (key !== '.' && key !== '..') return;

@@ -18,6 +18,7 @@ import { isContactRequired, buildSessionHeader, parseSessionHeader } from './con
 import { parseIdempotencyKey, REPLAYED_HEADER } from './idempotency-cache.ts';
 import { getWeakTagHint } from '../request/etags.ts';
 import { HttpProblem } from '../../errors.ts';
+import type { RequestHead } from '../request/head.ts';
 import { createStoppingProblem } from '../middleware/problems.ts';
 import { parseQuery } from '../request/query.ts';
 import type { RouteContext } from './context.ts';
@@ -83,7 +84,7 @@ export function parseAckDemand(
 }
 
 /** Throws an HttpProblem if a header of a write is malformed, so that the write is refused before its body is read. */
-export function assertValidWriteHeaders(request: IncomingMessage): void {
+export function assertValidWriteHeaders(request: RequestHead): void {
   // Each function throws if its header is malformed. The results are not needed yet.
   parseDeadline(request);
   parseConditionScope(request);
@@ -99,7 +100,7 @@ export function assertValidWriteHeaders(request: IncomingMessage): void {
  */
 export async function performWrite(
   { api, closingSignal }: Pick<RouteContext, 'api' | 'closingSignal'>,
-  request: IncomingMessage,
+  request: RequestHead,
   entries: readonly WriteEntry[],
   precondition: Precondition | null,
   ackDemand: AckRequirement | null,
@@ -162,7 +163,7 @@ function parseQuorum(quorum: string): Pick<AckRequirement, 'need' | 'zones'> {
 }
 
 /** Returns the time after which the write must not begin, in ms since the epoch, or undefined if there is none. */
-function parseDeadline({ headers }: IncomingMessage): number | undefined {
+function parseDeadline({ headers }: RequestHead): number | undefined {
   const deadline = headers['aethel-deadline'];
   if (deadline === undefined) return undefined;
 
@@ -172,7 +173,7 @@ function parseDeadline({ headers }: IncomingMessage): number | undefined {
 
 /** Converts a failed write to a problem. The field `accepted` of a problem states whether the write was stored. */
 function toWriteProblem(
-  request: IncomingMessage,
+  request: RequestHead,
   outcome: FailedWrite,
   isDecidedByMajority: boolean,
 ): HttpProblem {
@@ -263,7 +264,7 @@ function toWriteProblem(
   }
 }
 
-function createUnknownOutcomeProblem(request: IncomingMessage): HttpProblem {
+function createUnknownOutcomeProblem(request: RequestHead): HttpProblem {
   const remedy =
     parseIdempotencyKey(request) === null
       ? 'Read the key to find out. With an Idempotency-Key, a retry at any node would reveal the outcome.'
@@ -309,10 +310,7 @@ function createTooFewZonesProblem(outcome: WriteFailure<'zones'>): HttpProblem {
   );
 }
 
-function createPreconditionProblem(
-  request: IncomingMessage,
-  outcome: WriteFailure<'precondition'>,
-): HttpProblem {
+function createPreconditionProblem(request: RequestHead, outcome: WriteFailure<'precondition'>): HttpProblem {
   const { version, winner: currentRecord } = outcome;
   const condition = parseConditionScope(request);
   const absence = condition === 'local' ? 'has no value on this node' : 'has no value';
@@ -327,7 +325,7 @@ function createPreconditionProblem(
 }
 
 function createNothingToDeleteProblem(
-  request: IncomingMessage,
+  request: RequestHead,
   outcome: WriteFailure<'not-found'>,
   isDecidedByMajority: boolean,
 ): HttpProblem {

@@ -56,11 +56,11 @@ const valueFields = {
 export const PutRequest = z.strictObject(valueFields);
 export type PutRequest = z.infer<typeof PutRequest>;
 
+const EntryPut = z.strictObject({ key: Key, ...valueFields });
+const EntryDelete = z.strictObject({ key: Key, delete: z.literal(true) });
+
 /** A write or a delete of one key. */
-export const EntryRequest = z.union([
-  z.strictObject({ key: Key, ...valueFields }),
-  z.strictObject({ key: Key, delete: z.literal(true) }),
-]);
+export const EntryRequest = z.union([EntryPut, EntryDelete]);
 export type EntryRequest = z.infer<typeof EntryRequest>;
 
 export const BatchRequest = z.strictObject({
@@ -71,6 +71,38 @@ export const BatchRequest = z.strictObject({
     .describe('Writes and deletes. Either all of them are accepted or none.'),
 });
 export type BatchRequest = z.infer<typeof BatchRequest>;
+
+export const MAX_GROUP_WRITES = 100;
+export const MAX_GROUP_BYTES = 262_144;
+
+/** The request headers in which the writes of a group may differ. */
+export const GROUPED_WRITE_HEADERS = [
+  'idempotency-key',
+  'if-match',
+  'if-none-match',
+  'aethel-condition',
+  'aethel-deadline',
+  'aethel-session',
+  'aethel-require',
+] as const;
+
+const groupedWriteHeaders = z
+  .strictObject(Object.fromEntries(GROUPED_WRITE_HEADERS.map((name) => [name, z.string().optional()])))
+  .optional()
+  .describe('The headers of this write, with their names in lower case.');
+
+export const WriteGroupRequest = z.strictObject({
+  writes: z
+    .array(
+      z.union([
+        EntryPut.extend({ headers: groupedWriteHeaders }),
+        EntryDelete.extend({ headers: groupedWriteHeaders }),
+      ]),
+    )
+    .min(1)
+    .max(MAX_GROUP_WRITES)
+    .describe('Independent writes and deletes of different keys.'),
+});
 
 export const DeletePrefixRequest = z.strictObject({
   prefix: Key.describe('Keys that begin with this text are deleted. The text must not be empty.'),
