@@ -22,10 +22,9 @@ import type {
 } from './types.ts';
 import { updateKey, type KeyState, type UpdateFunction } from './update.ts';
 import { watchChanges } from './watch.ts';
+import { ENTRY_PATH } from './write-groups.ts';
 
 const STATE_PATH = '/api/lattice/state';
-/** A key is sent in the query or the body instead of the path, because proxies decode and normalise paths. */
-const ENTRY_PATH = '/api/lattice/entry';
 const DELETE_PREFIX_PATH = '/api/lattice/delete-prefix';
 const IDEMPOTENCY_KEY_BYTES = 16;
 
@@ -92,7 +91,7 @@ export class LatticeClient {
    */
   async put(key: string, value: Json, options: PutOptions = {}): Promise<WriteResult> {
     const body = serializeEntry({ key, value, ttl_ms: options.ttlMs }, 'entry');
-    return this.#writeKeys([key], { kind: 'put', path: ENTRY_PATH, body }, options);
+    return this.#writeKeys([key], { kind: 'put', path: ENTRY_PATH, body, key }, options);
   }
 
   /**
@@ -107,7 +106,7 @@ export class LatticeClient {
   async delete(key: string, options: WriteOptions = {}): Promise<WriteResult | null> {
     const body = serializeEntry({ key, delete: true }, 'entry');
     try {
-      return await this.#writeKeys([key], { kind: 'delete', path: ENTRY_PATH, body }, options);
+      return await this.#writeKeys([key], { kind: 'delete', path: ENTRY_PATH, body, key }, options);
     } catch (error) {
       if (isKeyNotFoundError(error)) return null;
 
@@ -276,8 +275,8 @@ export class LatticeClient {
 
   /** Sends a read, and marks its result as `stale` if the node cannot reach any other member of its cluster. */
   async #read<T>(path: string, session: string, signal?: AbortSignal): Promise<T> {
-    const { text, isCutOff } = await this.#endpointPool.call({ kind: 'read', path, session, signal });
-    const result = parseResponse(text) as T;
+    const { text, json, isCutOff } = await this.#endpointPool.call({ kind: 'read', path, session, signal });
+    const result = parseResponse(text, json) as T;
     const staleField = isCutOff ? { stale: true } : {};
     return { ...result, ...staleField };
   }
@@ -308,7 +307,7 @@ export class LatticeClient {
     if (condition !== undefined && isConditional(options)) headers['Aethel-Condition'] = condition;
 
     const conditionalKind = condition === 'local' ? 'local-condition' : 'majority-condition';
-    const { text } = await this.#endpointPool.call({
+    const { json } = await this.#endpointPool.call({
       ...request,
       kind: isConditional(options) ? conditionalKind : request.kind,
       path: request.path + query,
@@ -316,7 +315,7 @@ export class LatticeClient {
       waitMs: timeoutMs ?? 0,
       signal,
     });
-    return JSON.parse(text) as T;
+    return json as T;
   }
 
   /** @param extraParameters Query parameters that select what each page contains. */

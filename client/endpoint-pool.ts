@@ -11,7 +11,7 @@
  * that the same client has written in the meantime.
  */
 import { Endpoint, type NodeResponse, type EndpointRequest } from './endpoint.ts';
-import { isDecision, parseJsonObject, type FailedAttempt } from './failures.ts';
+import { isDecision, type FailedAttempt } from './failures.ts';
 import type { ClientOptions } from './options.ts';
 import { RetryState, type RetryOptions } from './retry-state.ts';
 
@@ -115,7 +115,7 @@ export class EndpointPool {
 
         // A decision also settles the lost attempts, so the call need not wait for their deadline.
         if (lostWriteDeadline > 0) {
-          const body = 'failure' in result ? result.error.problem : parseJsonObject(result.text);
+          const body = 'failure' in result ? result.error.problem : result.json;
           if (isDecision(body)) lostWriteDeadline = 0;
         }
 

@@ -11,8 +11,9 @@ import {
   type FailedAttempt,
 } from './failures.ts';
 import type { ClientOptions } from './options.ts';
+import { WriteGrouper, type HttpRequest, type HttpResponse } from './write-groups.ts';
 
-export interface EndpointRequest {
+export interface EndpointRequest extends Pick<HttpRequest, 'key'> {
   /** The path of the URL, including its query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -32,6 +33,8 @@ export interface EndpointRequest {
 export interface NodeResponse {
   /** The JSON body, or an empty string if the response is a stream. */
   readonly text: string;
+  /** The result of JSON.parse for `text`. Stored values in it may be inexact (see ./json.ts). */
+  readonly json: Readonly<Record<string, unknown>>;
   /** Null unless the response is a stream. */
   readonly stream: ReadableStream<Uint8Array> | null;
   /** Whether the node cannot reach any other member of its cluster. */
@@ -44,6 +47,7 @@ const INVALID_HEADER_CHARACTER = /[^ -~]/;
 export class Endpoint {
   readonly #baseUrl: string;
   readonly #options: ClientOptions;
+  readonly #writeGrouper = new WriteGrouper((request) => this.#fetch(request));
   /** How far the node's clock is ahead of the client's. It is 0 until the node refuses a write for being too late. */
   #clockOffsetMs = 0;
 
@@ -114,7 +118,7 @@ export class Endpoint {
     deadline: number,
     signal: AbortSignal,
   ): Promise<NodeResponse | FailedAttempt> {
-    const { token, fetch = globalThis.fetch } = this.#options;
+    const { token, groupWrites = true } = this.#options;
 
     const bearerToken = typeof token === 'function' ? await waitUnlessAborted(token(), signal) : token;
     // The error's status 0 means that there was no HTTP response.
@@ -128,31 +132,35 @@ export class Endpoint {
         ),
       };
 
-    const { body } = request;
-    const headers = createHeaders(request, deadline, bearerToken);
-    const methodAndBody = body === undefined ? { method: 'GET' } : { method: 'POST', body };
+    const { path, body, key } = request;
+    const httpRequest = { path, headers: createHeaders(request, deadline, bearerToken), body, key, signal };
     try {
-      // Redirects are not followed. A redirect can turn a POST into a GET, whose success would look like a write.
-      const response = await fetch(this.#baseUrl + request.path, {
-        headers,
-        signal,
-        ...methodAndBody,
-        redirect: 'manual',
-      });
+      const response = await (groupWrites ? this.#writeGrouper.send(httpRequest) : this.#fetch(httpRequest));
       return await this.#readResponse(request, response);
     } catch (error) {
       return classifyFetchError(this.#baseUrl, error);
     }
   }
 
-  async #readResponse(request: EndpointRequest, response: Response): Promise<NodeResponse | FailedAttempt> {
+  #fetch({ path, headers, body, signal }: HttpRequest): Promise<Response> {
+    const { fetch = globalThis.fetch } = this.#options;
+    const methodAndBody = body === undefined ? { method: 'GET' } : { method: 'POST', body };
+    // Redirects are not followed. A redirect can turn a POST into a GET, whose success would look like a write.
+    return fetch(this.#baseUrl + path, { headers, signal, ...methodAndBody, redirect: 'manual' });
+  }
+
+  async #readResponse(
+    request: EndpointRequest,
+    response: HttpResponse,
+  ): Promise<NodeResponse | FailedAttempt> {
     const { isStream = false, onSessionToken } = request;
     const { headers } = response;
-    const isCutOff = headers.has('Aethel-Cut-Off');
+    const isOk = response.status >= 200 && response.status < 300;
+    const isCutOff = headers.get('Aethel-Cut-Off') !== null;
 
-    if (response.ok && isStream) {
+    if (isOk && isStream) {
       const isEventStream = headers.get('Content-Type')?.startsWith('text/event-stream') === true;
-      if (isEventStream) return { text: '', stream: response.body, isCutOff };
+      if (isEventStream) return { text: '', json: {}, stream: response.body, isCutOff };
     }
 
     const sessionToken = headers.get('Aethel-Session');
@@ -160,8 +168,8 @@ export class Endpoint {
 
     // A successful status is not enough, because the response might come from something other than a node.
     const text = await response.text();
-    const isSuccess = response.ok && !isStream && parseJsonObject(text)['success'] === true;
-    if (isSuccess) return { text, stream: null, isCutOff };
+    const json = isOk && !isStream ? parseJsonObject(text) : {};
+    if (json['success'] === true) return { text, json, stream: null, isCutOff };
 
     return { ...classifyErrorResponse(this.#baseUrl, response, text), isCutOff };
   }

@@ -51,7 +51,7 @@ const HTML_TAGS_AND_SPACES = /(<[^<>]*>|\s)+/g;
 /** Classifies any response other than a node's success. The response may come from a node or from a proxy. */
 export function classifyErrorResponse(
   endpointUrl: string,
-  { status }: Response,
+  { status }: Pick<Response, 'status'>,
   bodyText: string,
 ): FailedAttempt {
   const body = parseJsonObject(bodyText);

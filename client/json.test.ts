@@ -29,9 +29,13 @@ it.each<[string, unknown]>([
   expect(() => stringify({ list: [part] }, 'value')).toThrow('value.list[0]');
 });
 
-it.each(['9007199254740993', '1e400', '1e-400'])('does not round %s', (number) => {
-  expect(() => parse(`[${number}]`)).toThrow(RangeError);
-});
+it.each(['9007199254740993', '-0.1000000000000000055', '1e400', '1.5E+400', '1e-400'])(
+  'does not round %s',
+  (number) => {
+    for (const text of [number, `[${number}]`, `[0,${number}]`, `{"a":${number}}`, `{"a":\n${number}}`])
+      expect(() => parse(text)).toThrow(RangeError);
+  },
+);
 
 it('tells names with escapes apart', () => {
   const names = ['\\', '\n', '"'];

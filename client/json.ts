@@ -18,6 +18,11 @@ const MAX_NUMBER_LENGTH_IN_ERROR = 40;
 const STRING_OR_NUMBER = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*/g;
 /** Matches a number that a double might not hold, because it has 16 or more characters or a three-digit exponent. */
 const LONG_NUMBER = /.{16}|e[+-]?\d{3}/i;
+/**
+ * Matches an escape sequence, or the start of a long number. It also matches some harmless strings, but a text without
+ * a match needs no closer look.
+ */
+const ESCAPE_OR_LONG_NUMBER = /\\|(?:^|[:,[\s])-?\d(?:[\d.e+-]{14}|[\d.]*e[+-]?\d{3})/i;
 
 /**
  * Serialises a value as JSON.
@@ -81,12 +86,13 @@ function createNotJsonError(location: string, description: string): TypeError {
 /**
  * Parses the body of a successful response.
  *
+ * @param parsedValue The result of JSON.parse for this text, if the caller already has it.
  * @throws LatticeError if the body is not JSON, or has a value that cannot be read exactly. Only a faulty node can
  *   store such a value, so the error must not look like a bug in the caller.
  */
-export function parseResponse(text: string): unknown {
+export function parseResponse(text: string, parsedValue?: unknown): unknown {
   try {
-    return parse(text);
+    return parse(text, parsedValue);
   } catch (cause) {
     // The arguments after the message are the HTTP status and the response's problem details, of which there are none.
     throw new LatticeError(`The node's response cannot be read. ${String(cause)}`, 200, {}, { cause });
@@ -96,11 +102,12 @@ export function parseResponse(text: string): unknown {
 /**
  * Parses a JSON text.
  *
+ * @param value The result of JSON.parse, which this function checks and corrects.
  * @throws SyntaxError if the text is not JSON.
  * @throws RangeError if a number might be rounded. Only a faulty node can store such a number.
  */
-export function parse(text: string): unknown {
-  const value: unknown = JSON.parse(text);
+export function parse(text: string, value: unknown = JSON.parse(text)): unknown {
+  if (!ESCAPE_OR_LONG_NUMBER.test(text)) return value;
 
   // This scan looks for numbers that were rounded, and for property names with escape sequences, which V8 may have
   // misread (see `parseWithEscapedNames`).

@@ -27,6 +27,11 @@ export interface ClientOptions {
    * the call fails. If false (the default), the client uses such a node.
    */
   readonly requireContact?: boolean;
+  /**
+   * Whether concurrent writes may share an HTTP request. The default is true. Turn it off if `fetch` or a proxy must
+   * see each write, for example to trace it.
+   */
+  readonly groupWrites?: boolean;
   /** A replacement for the global `fetch`, for example to use a proxy or custom certificates. */
   readonly fetch?: typeof globalThis.fetch;
 }

@@ -4,6 +4,7 @@
  *
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
+import { readTextBlocks } from './text-blocks.ts';
 
 export interface ServerSentEvent {
   /** The id of this event. If the event has no id of its own, this is the id of the last event that had one. */
@@ -27,32 +28,15 @@ export async function* readServerSentEvents(
   body: ReadableStream<Uint8Array> | null,
   applyTimeout: <T>(read: Promise<T>) => Promise<T>,
 ): AsyncGenerator<ServerSentEvent, void, undefined> {
-  if (body === null) return;
-
-  const reader = body.getReader();
-  const decoder = new TextDecoder();
-  let incompleteBlock = '';
   let lastId = '';
-  try {
-    for (;;) {
-      const chunk = await applyTimeout(reader.read());
-      if (chunk.done) return;
-
-      // An empty line ends an event. The text after the last empty line is kept until the rest arrives.
-      const text = incompleteBlock + decoder.decode(chunk.value, { stream: true });
-      const blocks = text.split('\n\n');
-      incompleteBlock = blocks.pop() ?? '';
-
-      for (const block of blocks) {
-        const event = parseEvent(block, lastId);
-        const isHeartbeat = event.id === lastId && event.data === '';
-        if (!isHeartbeat) yield event;
-        lastId = event.id;
-      }
+  // An empty line ends an event.
+  for await (const blocks of readTextBlocks(body, '\n\n', applyTimeout)) {
+    for (const block of blocks) {
+      const event = parseEvent(block, lastId);
+      const isHeartbeat = event.id === lastId && event.data === '';
+      if (!isHeartbeat) yield event;
+      lastId = event.id;
     }
-  } finally {
-    // Cancelling the reader closes the connection when the consumer stops iterating.
-    await reader.cancel().catch(() => undefined);
   }
 }
 

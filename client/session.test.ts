@@ -18,6 +18,7 @@ it('joins the tokens of a range, but not across a restart of their node', () => 
 
 it('forgets a write after its time', () => {
   const session = new Session(0);
+  session.recordWrite(['earlier'], 'a.1.4.4', 0);
   session.recordWrite(['k'], 'a.1.5.5', 0);
   expect(session.getTokenForKeys(['k'])).toBe('new');
 });

@@ -15,6 +15,11 @@ const MAX_KEYS = 100_000;
  * write, and another for each restart of such a node.
  */
 const MAX_SPANS = 64;
+/**
+ * The oldest writes are removed at most this often. V8 leaves holes at the start of a map from which entries were
+ * deleted, and each search for the oldest entry passes all of them.
+ */
+const EVICTION_INTERVAL_MS = 100;
 
 interface RecentWrite {
   readonly token: string;
@@ -26,6 +31,7 @@ export class Session {
   readonly #retentionMs: number;
   /** The last write of each key. The map's insertion order puts the oldest write first. */
   readonly #writesByKey = new Map<string, RecentWrite>();
+  #nextEvictionAt = 0;
 
   /** @param retentionMs How long the token of a write is kept. */
   constructor(retentionMs = DEFAULT_RETENTION_MS) {
@@ -57,10 +63,13 @@ export class Session {
   getTokenForKeys(keys: readonly string[]): string {
     this.#evictOldWrites();
 
-    // A key without a recent write yields the empty list, which `flatMap` drops.
-    const tokens = keys.flatMap((key) => this.#writesByKey.get(key)?.token ?? []);
-    const mergedToken = mergeTokens(tokens);
-    return mergedToken === '' ? 'new' : mergedToken;
+    const now = performance.now();
+    const tokens: string[] = [];
+    for (const key of keys) {
+      const write = this.#writesByKey.get(key);
+      if (write !== undefined && now - write.completedAt < this.#retentionMs) tokens.push(write.token);
+    }
+    return tokens.length === 0 ? 'new' : mergeTokens(tokens);
   }
 
   /** Returns the header `Aethel-Session` for a call about all keys in a range. */
@@ -73,9 +82,13 @@ export class Session {
 
   /** Removes the expired writes, and then the oldest writes beyond `MAX_KEYS`. */
   #evictOldWrites(): void {
+    const now = performance.now();
+    if (now < this.#nextEvictionAt) return;
+    this.#nextEvictionAt = now + EVICTION_INTERVAL_MS;
+
     for (const [key, { completedAt }] of this.#writesByKey) {
       const hasRoom = this.#writesByKey.size <= MAX_KEYS;
-      if (hasRoom && performance.now() - completedAt < this.#retentionMs) return;
+      if (hasRoom && now - completedAt < this.#retentionMs) return;
       this.#writesByKey.delete(key);
     }
   }
