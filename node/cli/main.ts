@@ -9,7 +9,7 @@ import { CommanderError } from 'commander';
 import { getErrorCode, CommandError, EXIT_CODE, getErrorMessage, StartError } from '../errors.ts';
 import { exitOnStopSignal } from '../app/signals.ts';
 import type { Command } from './command.ts';
-import { createCommands } from './commands.ts';
+import { ENTRY_COMMANDS } from './entry-commands.ts';
 import { createParser } from './program.ts';
 import { escapeForTerminal } from './terminal.ts';
 
@@ -24,7 +24,7 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
   let closedPipePolicy: Command['onClosedPipe'];
   process.stdout.on('error', (error) => handleStdoutError(error, closedPipePolicy));
 
-  const parser = createParser(createCommands(runNode), async (command, context) => {
+  const parser = createParser(await loadCommands(args, runNode), async (command, context) => {
     closedPipePolicy = command.onClosedPipe;
     if (command.runsUntilStopped === true) exitOnStopSignal(EXIT_CODE.ok);
 
@@ -41,6 +41,17 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
     console.error(escapeForTerminal(process.stderr, `aethel: ${describeFailure(error)}`));
     process.exitCode = getExitCode(error);
   }
+}
+
+/** Scripts call the commands for keys in loops, so these commands do not wait for the code of all the others. */
+async function loadCommands(
+  args: readonly string[],
+  runNode: () => Promise<void>,
+): Promise<readonly Command[]> {
+  if (ENTRY_COMMANDS.some(({ name }) => name === args[0])) return ENTRY_COMMANDS;
+
+  const { createCommands } = await import('./commands.ts');
+  return createCommands(runNode);
 }
 
 /**
