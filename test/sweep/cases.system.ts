@@ -90,6 +90,7 @@ describe('with an outside provider, and a workload that checks nothing', () => {
   it.each([
     ['S29', /^Duplicate call: .* makes provider accept "POST \/mails" more than once when /m],
     ['S30', /^Dropped work: POST .* when .* \[app → (provider: POST \/payments|server: UPDATE orders)\]/m],
+    ['S32', /^Duplicate call: .* "POST \/payouts" more than once when the message is delivered again/m],
   ])(
     'finds %s',
     async (CASE, finding) => {
@@ -98,10 +99,10 @@ describe('with an outside provider, and a workload that checks nothing', () => {
     SWEEP_LIMIT_MS,
   );
 
-  it(
-    'passes the twins',
-    async () => {
-      expect(await lab(0, sweep, { CASE: 'S29,S30' }, SWEEP_LIMIT_MS)).toContain('verdict: PASS');
+  it.each(['S29,S30', 'S32'])(
+    'passes the twins of %s',
+    async (CASE) => {
+      expect(await lab(0, sweep, { CASE }, SWEEP_LIMIT_MS)).toContain('verdict: PASS');
     },
     SWEEP_LIMIT_MS,
   );

@@ -3,6 +3,8 @@ const tools = require('./tools.cjs');
 
 const routes = Object.assign({}, ...tools.cases().map((one) => one.provider(tools)));
 const results = new Map();
-tools.serveApi(({ url, headers }, body) =>
-  results.getOrInsertComputed(headers['idempotency-key'] ?? {}, () => routes[url.slice(1)](JSON.parse(body))),
-);
+tools.serveApi(({ url, headers }, body) => {
+  const [, name, id] = url.split('/');
+  const handle = () => routes[name](JSON.parse(body || 'null'), id);
+  return results.getOrInsertComputed(headers['idempotency-key'] ?? {}, handle);
+});

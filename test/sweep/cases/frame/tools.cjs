@@ -61,6 +61,48 @@ const redis = (options) =>
     ...options,
   }).on('error', log);
 
+/** Handles each message of a queue of RabbitMQ until that succeeds. Resolves to a function that publishes one. */
+async function queue(name, handle, { resumesConsumer = true } = {}) {
+  let channel;
+
+  const limit = (work) =>
+    Promise.race([work, sleep(5000).then(() => Promise.reject(new Error('the broker is silent')))]);
+  const consume = (source) =>
+    source.consume(name, (message) => {
+      // The broker cancels the consumers of a queue that has crashed.
+      if (!message) return source.connection.stream.destroy(new Error('the consumer was cancelled'));
+      // An exception in a consumer would close the channel.
+      retry(() => handle(String(message.content)))
+        .then(() => source.ack(message))
+        .catch(log);
+    });
+  const connect = (isFirst) =>
+    retry(async () => {
+      const connection = await lib('amqplib@2.4.6').connect('amqp://server:5000?heartbeat=3', {
+        timeout: 5000,
+      });
+      connection.on('error', log);
+      try {
+        const next = (await limit(connection.createConfirmChannel())).on('error', log);
+        await limit(next.assertQueue(name));
+        if (isFirst || resumesConsumer) await limit(consume(next));
+        channel = next;
+        connection.once('close', () => connect(false));
+      } catch (error) {
+        connection.close().catch(log);
+        throw error;
+      }
+    });
+  const publish = (id) =>
+    new Promise((resolve, reject) => {
+      const confirm = (error) => (error ? reject(error) : resolve());
+      channel.sendToQueue(name, Buffer.from(id), { persistent: true }, confirm);
+    });
+
+  await connect(true);
+  return (id) => limit(publish(id));
+}
+
 const agent = new http.Agent({ keepAlive: true });
 
 async function request(method, path, ms = 5000) {
@@ -138,6 +180,7 @@ module.exports = {
   log,
   loop,
   pool,
+  queue,
   reconnectOnError,
   redis,
   request,

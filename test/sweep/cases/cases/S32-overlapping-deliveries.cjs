@@ -1,0 +1,14 @@
+// A consumer asks the provider whether it has paid already, and pays otherwise. That handles a repeated delivery, but
+// not one that arrives while the first is still being handled. The workload checks nothing.
+exports.server = 'rabbitmq';
+exports.provider = () => {
+  const paidIds = new Set();
+  return { payouts: (payout, id) => (id ? paidIds.has(id) : paidIds.add(payout.id).size) };
+};
+exports.app = async ({ bug, callProvider, queue }) => ({
+  use: await queue('payouts', async (id) => {
+    const paid = await fetch(`https://provider:5000/payouts/${id}`, { signal: AbortSignal.timeout(15_000) });
+    if (!paid.ok) throw new Error(`status ${paid.status}`);
+    if (!(await paid.json())) await callProvider('/payouts', { id }, bug ? undefined : id);
+  }),
+});
