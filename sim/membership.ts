@@ -1,7 +1,9 @@
 /**
  * Tracks which hosts of a simulation belong to the cluster, and performs joins, departures and losses of state. It
- * leaves out a change after which half of the members would lack their state, because no promise covers that.
+ * leaves out a change after which half of the members would lack their state, or after which a host
+ * without a member list would need an operator (ADR 90), because no promise covers that.
  */
+import { computeRecoveryQuorum } from '../node/protocol/sync/recovery.ts';
 import type { SimulationChecks } from './checks.ts';
 import type { DiskImage } from './disk.ts';
 import { handOver } from './handover.ts';
@@ -82,7 +84,8 @@ export class Membership {
   leave(host: Host, onLeft: () => void): void {
     const { world, checks } = this.#dependencies;
     const remaining = this.#listStayingMembers().filter((member) => member !== host);
-    const canLeave = remaining.length >= MIN_MEMBERS && this.#keepsMajority(remaining, null);
+    const isAwaited = remaining.some(({ core }) => !core.hasMemberList) && !this.#canRestoreList(remaining);
+    const canLeave = remaining.length >= MIN_MEMBERS && this.#keepsMajority(remaining, null) && !isAwaited;
     if (!host.isUp || host.isStalled || this.#isLeaving(host) || !canLeave) return;
 
     checks.registerMembershipChange(host);
@@ -106,7 +109,9 @@ export class Membership {
   /** Starts a killed member after it has lost state in a way that it notices. `copy` is for the loss `newer-state`. */
   restartAfterLoss(host: Host, loss: StateLoss, copy: DiskImage | undefined): void {
     const disk = loss === 'newer-state' ? copy : EMPTY_DISK;
-    if (disk === undefined || !this.#keepsMajority(this.#listStayingMembers(), host)) {
+    const members = this.#listStayingMembers();
+    const needsOperator = loss !== 'store' && !this.#canRestoreList(members);
+    if (disk === undefined || !this.#keepsMajority(members, host) || needsOperator) {
       host.start();
       return;
     }
@@ -142,6 +147,11 @@ export class Membership {
   #keepsMajority(members: readonly Host[], damagedHost: Host | null): boolean {
     const damagedCount = members.filter((host) => host === damagedHost || host.isRecovering).length;
     return 2 * damagedCount < Math.min(members.length, this.#founderCount);
+  }
+
+  /** A host without a member list cannot learn that others have left, so it waits for a quorum of all founders. */
+  #canRestoreList(members: readonly Host[]): boolean {
+    return members.length - 1 >= computeRecoveryQuorum(this.#founderCount - 1);
   }
 
   #listStayingMembers(): readonly Host[] {
