@@ -10,7 +10,8 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parseDocument, stringify } from 'yaml';
 import { MAX_NODES } from '../core/fault-spec.ts';
-import { BadFileError, MAX_DURATION_MS, readText, toPortablePath } from '../core/util/files.ts';
+import { formatDuration } from '../core/util/duration.ts';
+import { BadFileError, readText, toPortablePath } from '../core/util/files.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { DEFAULT_RECOVERY_LIMIT_MS } from './recovery-workload.ts';
@@ -120,7 +121,8 @@ export async function scaffold(
   const sources = findComposeSources({ compose: composeFiles, profiles, 'env-files': envFiles });
   reportComposeFiles(sources.compose, options);
 
-  const startLimitField = startLimitMs === undefined ? {} : { 'start-limit': formatSeconds(startLimitMs) };
+  const startLimitField =
+    startLimitMs === undefined ? {} : { 'start-limit': formatDuration(startLimitMs, 'limit') };
   const { target, scenario } = await examineAndDraft({ ...sources, ...startLimitField }, options);
 
   // A sweep has its own time limits, which are longer after a long fault. A drafted claim would replace them.
@@ -444,7 +446,7 @@ function draftClientFields({ service, port }: EntryPoint, project: Project) {
 function draftStartLimit({ startupMs = 0 }: ProjectKnowledge) {
   const allowedStartupMs = STARTUP_SAFETY_FACTOR * startupMs;
   if (allowedStartupMs <= DEFAULT_RECOVERY_LIMIT_MS) return {};
-  return { 'start-limit': formatSeconds(Math.max(START_LIMIT_MS, allowedStartupMs)) };
+  return { 'start-limit': formatDuration(Math.max(START_LIMIT_MS, allowedStartupMs), 'limit') };
 }
 
 /** Drafts a scenario that kills each listed service, and then cuts off each dependency from the network. */
@@ -529,11 +531,6 @@ function collectSecrets(project: Project): Secrets {
   const secrets = new Secrets(Object.keys(project.services));
   registerProjectValues(project, secrets);
   return secrets;
-}
-
-/** Formats a duration for a target file, such as `30s`. The result is rounded up, and capped at the maximum. */
-function formatSeconds(durationMs: number): string {
-  return `${Math.ceil(Math.min(MAX_DURATION_MS, durationMs) / 1_000)}s`;
 }
 
 function toRelativePaths(directory: string, files: readonly string[]): readonly string[] {

@@ -189,7 +189,7 @@ describe('a point that is not reached', () => {
   });
 
   it('is named as not checked if it was allowed not to recur', async () => {
-    const points = [...'ae'].map((name) => ({
+    const points = ['a', 'e'].map((name) => ({
       ...createMessagePoint(name),
       traits: ['response', 'may-not-recur'] as const,
     }));

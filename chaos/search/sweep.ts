@@ -23,6 +23,7 @@ import type { Layout } from '../core/scenario/scenario.ts';
 import { BLOCKED_HOSTS_TEXT, Confinement } from '../core/confinement.ts';
 import type { Target } from '../core/target.ts';
 import { describeUnopenedLinks } from '../core/tls-policy.ts';
+import { formatDuration } from '../core/util/duration.ts';
 import { getErrorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { formatLabCommand } from '../core/util/program.ts';
@@ -231,7 +232,8 @@ class SweepCommand {
     const { loop, plan } = this.#createSearch(state, recorder, jobs);
     if (this.#savedState !== null) this.#checkResumption(plan.progress.hasWorkLeft);
 
-    const estimateRemainingTime = (): string => formatDuration(plan.estimateRemainingMs(loop.runningWork));
+    const estimateRemainingTime = (): string =>
+      formatDuration(plan.estimateRemainingMs(loop.runningWork), 'rough');
     const jobText = jobs === 1 ? 'one copy' : `${jobs} copies`;
     reportProgress(
       `${plan.progress.pendingTrials.length} trials will take about ${estimateRemainingTime()} on ${jobText} of the ` +
@@ -509,11 +511,6 @@ function parseDurationMs(duration: SweepOptions['duration']): number {
   const durationMs = Number(duration);
   const isNonZeroNumber = !Number.isNaN(durationMs) && durationMs !== 0;
   return isNonZeroNumber ? durationMs : Duration.parse(duration);
-}
-
-function formatDuration(durationMs: number): string {
-  const seconds = Math.ceil(durationMs / 1_000);
-  return seconds < 100 ? `${seconds} s` : `${Math.round(seconds / 60)} minutes`;
 }
 
 /** Returns whether the options `only` and `shard` select this trial. */

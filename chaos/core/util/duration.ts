@@ -1,5 +1,8 @@
 /** Converts durations between milliseconds and text. */
 
+/** Two hours, which leaves room for time limits that are a multiple of a slow test suite's duration. */
+export const MAX_DURATION_MS = 7_200_000;
+
 const MS_PER_UNIT = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 const DURATION_PATTERN = /^(\d{1,7}(?:\.\d{1,3})?)([a-z]+)$/;
 
@@ -19,7 +22,9 @@ const FORMATS = {
   /** `12 s` or `2 min` */
   rough: (ms: number) => formatWithMinutes(ms, (s) => `${Math.round(s / 60)} min`),
   /** `1.234s`, as in a scenario or a target file */
-  file: (ms: number) => `${ms / 1_000}s`,
+  file: (ms: number) => `${Math.round(ms) / 1_000}s`,
+  /** `2s`, as a time limit in such a file. It is rounded up, and capped at `MAX_DURATION_MS`. */
+  limit: (ms: number) => `${Math.ceil(Math.min(ms, MAX_DURATION_MS) / 1_000)}s`,
 };
 
 /** Parses a text such as `250ms`, `1.5s` or `2h`. Returns NaN unless it is a duration in one of these units. */

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { isAlias, isMap, isNode, isSeq, LineCounter, parseDocument } from 'yaml';
 import type { Document, YAMLSeq } from 'yaml';
 import { z } from 'zod';
-import { parseDurationMs } from './duration.ts';
+import { MAX_DURATION_MS, parseDurationMs } from './duration.ts';
 import { getErrorMessage } from './error-message.ts';
 import { findTextProblems } from './settings-text.ts';
 import type { TextProblem } from './settings-text.ts';
@@ -242,9 +242,6 @@ function findListEntry(list: YAMLSeq, key: PropertyKey): YamlEntry | undefined {
   const item = typeof key === 'number' ? list.items[key] : list.items.find(containsKey);
   return item === undefined ? undefined : { startNode: item, valueNode: item };
 }
-
-/** Two hours, which leaves room for time limits that are a multiple of a slow test suite's duration. */
-export const MAX_DURATION_MS = 7_200_000;
 
 /**
  * Accepts a duration of at most two hours, such as `250ms`, `1.5s`, `2m` or a number of ms, and converts it to ms.

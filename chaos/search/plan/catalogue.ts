@@ -6,6 +6,7 @@ import type { FaultKind } from '../../core/fault-kind.ts';
 import { DEFAULT_HIT_LIMIT_MS } from '../../core/link.ts';
 import { isApplicable, listVariants } from '../../core/variants.ts';
 import type { ListedVariant, StepFields, SweepVariant } from '../../core/variants.ts';
+import { formatDuration } from '../../core/util/duration.ts';
 import { UsageError } from '../../core/util/usage-error.ts';
 import { createTrial, getMainStep, getTrialKey } from '../trial.ts';
 import type { Trial, TrialStep } from '../trial.ts';
@@ -141,13 +142,15 @@ export class SweepVariants {
     const endsAtHit = ['link', 'race'].includes(kind.name) && durationMs === 0;
     if (start?.on === 'request') {
       scenarioStep['with'] = 'previous';
-      if (endsAtHit) scenarioStep['within'] = formatSeconds(FOLLOW_UP_WAIT_MS + messageIntervalMs);
+      if (endsAtHit) scenarioStep['within'] = formatDuration(FOLLOW_UP_WAIT_MS + messageIntervalMs, 'file');
     } else if (endsAtHit && extraWaitMs > 0) {
-      scenarioStep['within'] = formatSeconds(DEFAULT_HIT_LIMIT_MS + extraWaitMs);
+      scenarioStep['within'] = formatDuration(DEFAULT_HIT_LIMIT_MS + extraWaitMs, 'file');
     } else if (point.kind === 'message') {
       durationMs += extraWaitMs;
     }
-    return kind.isInstant === true ? scenarioStep : { ...scenarioStep, for: formatSeconds(durationMs) };
+    return kind.isInstant === true
+      ? scenarioStep
+      : { ...scenarioStep, for: formatDuration(durationMs, 'file') };
   }
 
   #getStepVariant({ variant: variantName }: TrialStep): ListedVariant<SweepVariant, FaultKind> {
@@ -158,8 +161,4 @@ export class SweepVariants {
       );
     return variant;
   }
-}
-
-function formatSeconds(durationMs: number): string {
-  return `${Math.round(durationMs) / 1_000}s`;
 }

@@ -4,7 +4,7 @@ import { findBudgetMs } from '../../core/history/properties.ts';
 import { listCheckers } from '../../core/run/history-evaluator.ts';
 import { LONG_FAULT_MS, LONG_WAIT_MS } from '../../core/variants.ts';
 import type { Target } from '../../core/target.ts';
-import { MAX_DURATION_MS } from '../../core/util/files.ts';
+import { formatDuration } from '../../core/util/duration.ts';
 import { DEFAULT_SETTLE_LIMIT_MS } from '../../workloads/custom/clients.ts';
 import { TIMEOUTS_CLAIM } from '../../workloads/effects/checkers.ts';
 import { REPAIRABLE_CLAIMS, REPEATED_WRITES_CLAIM } from '../../workloads/effects/deviations.ts';
@@ -127,10 +127,11 @@ export class SweepLimits {
       // A limit that the user has stated replaces the sweep's default. The workloads' own defaults are ignored.
       const explicitMs = explicitClaims.includes(claim) ? findBudgetMs(this.#claims, claim) : null;
       const minimumMs = claim === 'recovery' ? STARTS_PER_RECOVERY * profile.startMs : 0;
-      claims[claim] = formatSeconds(
+      claims[claim] = formatDuration(
         (explicitMs ?? Math.max(defaultMs, minimumMs)) +
           SLOWEST_CALL_FACTOR * profile.slowestCallMs +
           graceMs,
+        'limit',
       );
     }
 
@@ -148,8 +149,8 @@ export class SweepLimits {
   #createEffectClaims(graceMs = 0): Readonly<Record<string, string | boolean>> {
     const claims = [
       [REPEATED_WRITES_CLAIM, true],
-      ...REPAIRABLE_CLAIMS.map((name) => [name, formatSeconds(LONG_WAIT_MS + graceMs)] as const),
-      [TIMEOUTS_CLAIM, formatSeconds(LONG_WAIT_MS)],
+      ...REPAIRABLE_CLAIMS.map((name) => [name, formatDuration(LONG_WAIT_MS + graceMs, 'limit')] as const),
+      [TIMEOUTS_CLAIM, formatDuration(LONG_WAIT_MS, 'limit')],
     ] as const;
     return Object.fromEntries(claims.filter(([name]) => !this.#explicitClaims.includes(name)));
   }
@@ -167,8 +168,4 @@ export function computeDisturbedStartLimitMs({ startMs }: CleanRunProfile): numb
 /** Returns how much longer than usual a fault must wait for its message. */
 export function getMessageIntervalMs({ slowestCallMs }: CleanRunProfile): number {
   return slowestCallMs > SLOW_CALL_THRESHOLD_MS ? slowestCallMs : 0;
-}
-
-function formatSeconds(durationMs: number): string {
-  return `${Math.ceil(Math.min(durationMs, MAX_DURATION_MS) / 1_000)}s`;
 }
