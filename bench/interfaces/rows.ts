@@ -36,8 +36,13 @@ const CONDITIONAL_CALLER_COUNTS: Readonly<Record<SizeName, readonly number[]>> =
   '60KB': [8],
 };
 
-/** This load also warms up the clusters. */
-export const HTTP_WRITE_ROW = createRow('http', 'write', 64, '100B', measureWrites);
+const HTTP_WRITE_ROW = createRow('http', 'write', 64, '100B', measureWrites);
+
+/** The libraries of both systems are JavaScript, and so need a warm-up as our nodes do. */
+export const WARM_UP_ROWS: readonly Row[] = [
+  HTTP_WRITE_ROW,
+  createRow('library', 'write', 64, '100B', measureWrites),
+];
 
 export const ROWS: readonly Row[] = [
   { ...HTTP_WRITE_ROW, name: `cold ${HTTP_WRITE_ROW.name}`, phase: 'cold' },
