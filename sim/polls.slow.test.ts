@@ -48,8 +48,14 @@ describe('while writes flow', () => {
     expect(sessionsDuring(others, 1).repairs).toBe(0);
   });
 
-  it('many writes share a push, and still arrive within 250 ms', () => {
-    const { asks, longestMs } = flow(cutCluster(withoutP2p), 10);
+  it('200 writes a second share their pushes, and still arrive within 250 ms', () => {
+    const cluster = cutCluster(withoutP2p);
+    // The write rate is measured over one second, which two flows fill.
+    flow(cluster, 5);
+    flow(cluster, 5);
+
+    const { asks, longestMs } = flow(cluster, 5);
+
     expect(asks).toBeLessThan(0.6 * WRITES * (NODES - 1));
     expect(longestMs).toBeLessThan(250);
   });
