@@ -411,6 +411,8 @@ export const UPLOAD_LIMITS = {
   minMeasuredBytes: MIN_SHARED_LINK_CAPACITY_BYTES,
   /** An upload that is expected to take longer than this is slow. A session would begin after about this time. */
   slowAfterMs: SYNC_DEFAULTS.deliveryMs,
+  /** The line stays busy for this long after a slow upload, because the next push may be waiting for its pause. */
+  maxGapMs: SYNC_DEFAULTS.deliveryMs,
   /** This is well below the 10 s for which the HTTP lung lets an upload be silent. */
   targetDurationMs: 4_000,
   /** An estimate. A lower value starts with small uploads more often. */

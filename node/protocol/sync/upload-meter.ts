@@ -12,8 +12,8 @@ export class UploadMeter {
   /** The running uploads that are large enough to be measured, by exchange id. */
   readonly #uploads = new Map<number, { readonly bytes: number; readonly startedAt: number }>();
   #latestMeasurement = { bytesPerMs: 0, endedAt: -Infinity };
-  /** When the current series of slow uploads began, and when one of them last ended. */
-  #slowSeries = { startedAt: -Infinity, lastEndedAt: -Infinity };
+  /** When the current series of slow uploads began, and until when the series continues without a further upload. */
+  readonly #slowSeries = { startedAt: -Infinity, continuesUntil: -Infinity };
   readonly #slowUploadIds = new Set<number>();
 
   /** Returns how many bytes of records the next upload may carry. */
@@ -28,7 +28,7 @@ export class UploadMeter {
 
   /** Returns whether anti-entropy should wait. The wait is limited, because clients may keep the line busy for ever. */
   isLineBusy(now: number): boolean {
-    return this.#slowUploadIds.size > 0 && now - this.#slowSeries.startedAt < UPLOAD_LIMITS.maxBusyMs;
+    return this.#isInSlowSeries(now) && now - this.#slowSeries.startedAt < UPLOAD_LIMITS.maxBusyMs;
   }
 
   onStart(exchangeId: number, bytes: number, now: number): void {
@@ -36,8 +36,7 @@ export class UploadMeter {
     this.#uploads.set(exchangeId, { bytes, startedAt: now });
     if (bytes <= this.#getBytesPerMs(now) * UPLOAD_LIMITS.slowAfterMs) return;
 
-    const hasSeriesEnded = now - this.#slowSeries.lastEndedAt > UPLOAD_LIMITS.slowAfterMs;
-    if (this.#slowUploadIds.size === 0 && hasSeriesEnded) this.#slowSeries.startedAt = now;
+    if (!this.#isInSlowSeries(now)) this.#slowSeries.startedAt = now;
     this.#slowUploadIds.add(exchangeId);
   }
 
@@ -47,15 +46,21 @@ export class UploadMeter {
     if (upload === undefined) return;
 
     this.#uploads.delete(exchangeId);
-    if (this.#slowUploadIds.delete(exchangeId)) this.#slowSeries.lastEndedAt = now;
+    this.#slowUploadIds.delete(exchangeId);
 
     const durationMs = Math.max(1, now - upload.startedAt);
     this.#latestMeasurement = { bytesPerMs: hasArrived ? upload.bytes / durationMs : 0, endedAt: now };
+    if (hasArrived && durationMs > UPLOAD_LIMITS.slowAfterMs)
+      this.#slowSeries.continuesUntil = now + UPLOAD_LIMITS.maxGapMs;
   }
 
   /** Stops waiting for the running uploads, because an outage has probably lost them. */
   onLungRecovered(): void {
     this.#slowUploadIds.clear();
+  }
+
+  #isInSlowSeries(now: number): boolean {
+    return this.#slowUploadIds.size > 0 || now < this.#slowSeries.continuesUntil;
   }
 
   /** Returns 0 if there is no recent measurement. */
