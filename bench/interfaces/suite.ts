@@ -17,7 +17,7 @@ import { runInSandbox, type Sandbox } from '../sandbox.ts';
 import type { ResultRow, Suite, SuiteContext } from '../suite.ts';
 import { prepareAethel } from './aethel.ts';
 import { startEtcdSystem } from './etcd.ts';
-import { HTTP_WRITE_ROW, ROWS, type Row } from './rows.ts';
+import { ROWS, WARM_UP_ROWS, type Row } from './rows.ts';
 import type { System } from './system.ts';
 
 /** Beside another version, a row may be 10 % slower. */
@@ -52,9 +52,12 @@ export const interfacesSuite: Suite<Options> = {
       15,
     ).default(3),
     createWholeNumberOption('--turn-ms <n>', 'duration of one turn', 100, 10_000).default(600),
-    createWholeNumberOption('--warm-up <n>', 'turns of 2 s with which each cluster warms up', 0, 100).default(
-      6,
-    ),
+    createWholeNumberOption(
+      '--warm-up <n>',
+      'turns of 2 s with which each cluster warms up, for HTTP and for the library',
+      0,
+      100,
+    ).default(4),
   ],
   run,
 };
@@ -148,7 +151,9 @@ async function measureWarmRows(
 
   try {
     reportProgress('warming up');
-    for (let turn = 0; turn < warmUp; turn += 1) await measurePair(HTTP_WRITE_ROW, turn, WARM_UP_TURN_MS);
+    for (let turn = 0; turn < warmUp; turn += 1) {
+      for (const row of WARM_UP_ROWS) await measurePair(row, turn, WARM_UP_TURN_MS);
+    }
 
     for (const phaseRows of Map.groupBy(warmRows, ([{ phase }]) => phase).values()) {
       // Round 0 warms up the code of each row, and does not count.
