@@ -127,6 +127,8 @@ interface FaultExecution {
   readonly failedChecks: string[];
   /** When the fault began, or null if it has not been injected. */
   begunAt: number | null;
+  /** When the lab began to lift the fault. The field is undefined until then. */
+  liftingAt?: number;
   activeEvidence: Evidence | null;
   /** Whether this step was the last of its round to end. The field is undefined until the step has ended. */
   isLastInRound?: boolean;
@@ -285,6 +287,8 @@ export class Nemesis {
       if (error instanceof FaultError) this.#recordUnproven(execution, error, injectionStartedAt);
       // An injection that restarts a node has had its effect if that node does not start again.
       else if (!wasInjected) this.#recordPhase(execution, 'begun', injectionStartedAt);
+      // The clients are still running, so the checkers must learn that the fault is ending, for example after Ctrl-C.
+      else execution.liftingAt ??= this.#recordPhase(execution, 'lifting');
 
       // With `survivesFailures`, an error of `lift` must reach the caller, who can then retry `heal`. So this case
       // avoids the code below, which swallows that error.
@@ -375,6 +379,7 @@ export class Nemesis {
     await hold();
 
     const liftingStartedAt = this.#recordPhase(execution, 'lifting');
+    execution.liftingAt = liftingStartedAt;
     const liftedEpochMs = await classifyErrors(fault.lift());
     const liftedAt = this.#recordPhase(execution, 'lifted', history.fromEpochMs(liftedEpochMs));
     reportProgress(`#${step.id} ${fault.name} healed`);

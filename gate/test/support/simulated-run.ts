@@ -7,7 +7,12 @@ import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { readUserScenario } from '../../scenarios/index.ts';
 
 /** @param source The text of a scenario file. */
-export function runSimulated(target: Target, source: string, onOperation: (op: Op) => void): Promise<Run> {
+export function runSimulated(
+  target: Target,
+  source: string,
+  onOperation: (op: Op) => void,
+  signal = new AbortController().signal,
+): Promise<Run> {
   const file = path.join(newDirectory(), 'scenario.yml');
   writeFileSync(file, source);
   return run({
@@ -19,7 +24,7 @@ export function runSimulated(target: Target, source: string, onOperation: (op: O
     durationMs: null,
     seed: 1,
     resultsDirectory: path.dirname(file),
-    signal: new AbortController().signal,
+    signal,
     reportProgress: () => {},
     onOperation,
   });
