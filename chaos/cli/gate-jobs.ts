@@ -14,7 +14,11 @@ import { createRunId } from '../core/run/run-directory.ts';
 import { listGateEntries } from '../core/target.ts';
 import type { Target } from '../core/target.ts';
 import { UsageError } from '../core/util/usage-error.ts';
+import { EXIT_CODES } from '../core/verdict.ts';
 import type { GateCommand } from './command-options.ts';
+
+/** The exit code of a process, or the signal that has ended it. */
+type ExitStatus = number | NodeJS.Signals | null;
 
 /** More shards gain little, because the longest scenario then decides the time. */
 const MAX_DEFAULT_JOBS = 4;
@@ -62,14 +66,27 @@ export async function runShardsSideBySide(
   const resultsDirectory = path.resolve(command.results, `shards-${createRunId()}`);
   const commonArguments = [...listGateArguments(command, target), '--results', resultsDirectory];
   const shardNames = Array.from({ length: count }, (_, index) => `${index + 1}/${count}`);
-  await Promise.all(
+  const exitStatuses = await Promise.all(
     shardNames.map((name) =>
       runLab([...commonArguments, '--shard', name], signal, (line) => print(`[${name}] ${line}`)),
     ),
   );
 
   signal.throwIfAborted();
-  return findGateShards([resultsDirectory]);
+  return findGateShards([resultsDirectory]).map((shard) => {
+    // The exit status says nothing about a preliminary simulation after which the shard has continued.
+    if (shard.results.backend !== command.backend) return shard;
+    return applyExitStatus(shard, exitStatuses[shard.index - 1]);
+  });
+}
+
+/** A shard whose process has failed after writing its results is an error, as an undivided gate would be. */
+function applyExitStatus(shard: GateShard, exitStatus: ExitStatus | undefined): GateShard {
+  const { index, count, results } = shard;
+  if (exitStatus === EXIT_CODES[results.verdict]) return shard;
+
+  const error = `shard ${index}/${count} ended with status ${exitStatus} after its last run. Read its output`;
+  return { ...shard, results: { ...results, verdict: 'error', error } };
 }
 
 /** An engine in a virtual machine may have fewer cores than the lab's machine. */
@@ -94,12 +111,12 @@ function listGateArguments(command: GateCommand, target: Target): readonly strin
   return args;
 }
 
-/** Runs this program with other arguments. Its exit code is ignored, because the merge notices missing results. */
+/** Runs this program with other arguments. */
 async function runLab(
   args: readonly string[],
   signal: AbortSignal,
   print: (line: string) => void,
-): Promise<void> {
+): Promise<ExitStatus> {
   // Only the merged gate writes the summary of a CI job.
   const { GITHUB_STEP_SUMMARY: _summaryFile, ...env } = process.env;
   const program = [...process.execArgv, ...process.argv.slice(1, 2)];
@@ -109,4 +126,5 @@ async function runLab(
   const interrupt = (): boolean => child.kill('SIGINT');
   signal.addEventListener('abort', interrupt);
   await once(child, 'close').finally(() => signal.removeEventListener('abort', interrupt));
+  return child.exitCode ?? child.signalCode;
 }

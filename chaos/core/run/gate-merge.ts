@@ -10,7 +10,7 @@ import type { Target } from '../target.ts';
 import { UsageError } from '../util/usage-error.ts';
 import type { Verdict } from '../verdict.ts';
 import { listGateCheckers, REPLAY_SUFFIX, stopsLaterGate } from './gate.ts';
-import { GateResults } from './results.ts';
+import { GateResults, listRunScenarios } from './results.ts';
 import type { CompletedGate, GateAttempt } from './results.ts';
 import {
   createRunId,
@@ -63,6 +63,8 @@ export function findGateShards(directories: readonly string[]): readonly GateSha
  */
 export function mergeGateShards(foundShards: readonly GateShard[], options: GateMergeOptions): CompletedGate {
   const { target, resultsDirectory } = options;
+  if (options.backend === 'simulated') assertNoRealBackend(foundShards);
+
   const hasFailedSimulation = foundShards.some(
     ({ results }) => results.backend === 'simulated' && stopsLaterGate(results),
   );
@@ -71,12 +73,13 @@ export function mergeGateShards(foundShards: readonly GateShard[], options: Gate
     .filter(({ results }) => results.backend === backend)
     .toSorted((a, b) => a.index - b.index);
 
-  const results = mergeResults(requireWholeGate(shards, target, backend), shards);
+  const scenarioNames = listGateEntries(target, backend).map(({ scenario }) => scenario.name);
+  const results = mergeResults(requireWholeGate(shards, target, backend), shards, scenarioNames);
   const directory = makeRunDirectory(resultsDirectory, results.gateId);
   const attempts = shards.flatMap((shard) => copyShard(shard, directory));
   writeJson(directory, RUN_FILES.results, results);
 
-  const plannedCount = listGateEntries(target, backend).length;
+  const plannedCount = scenarioNames.length;
   return { results, attempts, plannedCount, target, checkers: listGateCheckers(target), directory };
 }
 
@@ -92,6 +95,13 @@ function readGateIfAny(directory: string): GateResults | null {
     if (error instanceof RunUnreadableError) return null;
     throw error;
   }
+}
+
+/** Shards on real nodes also leave the results of their preliminary simulation, which must not stand for them. */
+function assertNoRealBackend(shards: readonly GateShard[]): void {
+  const backend = shards.find(({ results }) => results.backend !== 'simulated')?.results.backend;
+  if (backend !== undefined)
+    throw new UsageError(`the shards have run on ${backend}. Pass the same --cluster as to the shards`);
 }
 
 /** Checks that these are all shards of one gate, in their order, and returns the results of the first. */
@@ -122,16 +132,24 @@ function requireWholeGate(shards: readonly GateShard[], target: Target, backend:
   return first.results;
 }
 
-function mergeResults({ shard: _shard, ...first }: GateResults, shards: readonly GateShard[]): GateResults {
+/** @param scenarioNames The scenarios of the gate. A shard may have known another version of this list. */
+function mergeResults(
+  { shard: _shard, ...first }: GateResults,
+  shards: readonly GateShard[],
+  scenarioNames: readonly string[],
+): GateResults {
   const parts = shards.map(({ results }) => results);
   const error = parts.find((part) => part.error !== undefined)?.error;
   const runs = parts.flatMap((part) => part.runs);
   const allowedSkips = parts.flatMap((part) => part.allowedSkips);
-  const notRun = first.notRun.filter((name) => parts.every((part) => part.notRun.includes(name)));
+  const attemptedNames = new Set(runs.flatMap(listRunScenarios).map(({ name }) => name));
+  const notRun = scenarioNames.filter((name) => !attemptedNames.has(name));
 
   const verdict = findEarlyEnd(parts) ?? computeGateVerdict({ runs, allowedSkips });
   if (verdict === 'pass' && notRun.length > 0)
-    throw new UsageError(`no shard has run ${notRun.join(', ')}. Run all shards with the same target`);
+    throw new UsageError(
+      `no shard has run ${notRun.join(', ')}. Pass the same --target to all shards and to the merge`,
+    );
 
   return {
     ...first,

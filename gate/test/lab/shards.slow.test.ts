@@ -9,10 +9,12 @@ import type { GateResults } from '../../../chaos/core/run/results.ts';
 import { readGate } from '../../../chaos/core/run/run-directory.ts';
 import type { LabBackend } from '../../../chaos/core/cluster.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
+import { LATTICE } from '../../plugin/target.ts';
 import target from '../support/small-gate-target.ts';
 
 const MAIN = fileURLToPath(new URL('../../main.ts', import.meta.url));
 const TARGET_FILE = fileURLToPath(new URL('../support/small-gate-target.ts', import.meta.url));
+const LATE_ERROR_TARGET_FILE = fileURLToPath(new URL('../support/late-error-target.ts', import.meta.url));
 const TARGET_OPTIONS = ['--target', TARGET_FILE, '--cluster', 'simulated'];
 const TIMEOUT_MS = 180_000;
 
@@ -75,8 +77,32 @@ it('refuses the shards of different gates', () => {
   expect(mergeWith({ seed: seed + 1 })).toThrow('different seeds');
   expect(mergeWith({ target: 'shop' })).toThrow('the same --target');
   expect(mergeWith({ environment: { ...environment, commit: 'other' } })).toThrow('different commits');
-  expect(mergeWith({ notRun: first.results.notRun })).toThrow('no shard has run node-kill');
+  expect(mergeWith({ runs: first.results.runs })).toThrow('no shard has run node-kill');
 });
+
+it('refuses shards that have not run every scenario of the target, whatever gate they knew', () => {
+  const options = { target: LATTICE, backend: 'simulated', resultsDirectory: newDirectory() } as const;
+  expect(() => mergeGateShards([first, second], options)).toThrow(/no shard has run .*halves/);
+});
+
+it('does not pass the preliminary simulation of shards that have failed on real nodes', () => {
+  const realShards = [first, second].map((shard) =>
+    change(shard, { backend: 'containers', verdict: 'fail' }),
+  );
+  expect(() => merge([first, second, ...realShards])).toThrow('the shards have run on containers');
+});
+
+it(
+  'does not pass if the process of a shard fails after it has written passing results',
+  () => {
+    const targetOptions = ['--target', LATE_ERROR_TARGET_FILE, '--cluster', 'simulated'];
+    const { status, stdout } = runLab('--jobs', '2', '--nodes', '3', '--results', 'late', ...targetOptions);
+
+    expect(stdout).toMatch(/^verdict: ERROR \(shard 1\/2 ended with status 3 /m);
+    expect(status).toBe(3);
+  },
+  TIMEOUT_MS,
+);
 
 it('does not take the preliminary simulation for the gate on real nodes', () => {
   expect(() => merge([first, second], 'containers')).toThrow('no shard has results on containers');
