@@ -6,7 +6,7 @@ import { FakeLattice } from '../test/support/fake-lattice.ts';
 import { LatticeClient, UnknownOutcomeError, type ClientOptions, type WriteResult } from './index.ts';
 
 /** Stands between the client and the node, as a proxy would. */
-type Intercept = (route: string, forward: () => Promise<Response>) => Promise<Response>;
+type Intercept = (route: string, forward: () => Promise<Response>, init?: RequestInit) => Promise<Response>;
 
 /** Holds back the writes under `slow/` until their release, and ignores deadlines, which a busy machine misses. */
 class SlowLattice extends FakeLattice {
@@ -107,6 +107,29 @@ it('ends a write while its neighbour is still running, and aborts only the write
   expect(routes).toEqual(['entry', 'write-group']);
 });
 
+it('ends the request of a group when only an aborted write is left, so that the program can exit', async () => {
+  const controller = new AbortController();
+  let groupSignal: AbortSignal | null | undefined;
+  const { client, lattice } = await connect({}, (route, forward, init) => {
+    if (route === 'write-group') {
+      groupSignal = init?.signal;
+      controller.abort();
+    }
+    return forward();
+  });
+
+  const [first, aborted, quick] = await Promise.allSettled([
+    client.put('first', 1),
+    client.put('slow/aborted', 1, { signal: controller.signal }),
+    client.put('quick', 1),
+  ]);
+  const hasRequestEnded = groupSignal?.aborted;
+  lattice.slowWriteRelease.resolve();
+
+  expect([first.status, aborted.status, quick.status]).toEqual(['fulfilled', 'rejected', 'fulfilled']);
+  expect(hasRequestEnded).toBe(true);
+});
+
 it('does not send a write that is aborted while it waits for its group', async () => {
   const controller = new AbortController();
   // The first write reaches `fetch` while its neighbours are being queued.
@@ -187,7 +210,7 @@ async function connect(
       if (!isConnected) return fetch(url, init);
       const route = new URL(url as string).pathname.replace('/api/lattice/', '');
       routes.push(route);
-      return intercept(route, () => fetch(url, init));
+      return intercept(route, () => fetch(url, init), init);
     },
     ...options,
   });

@@ -169,6 +169,7 @@ export class WriteGrouper {
 class WaitingWrites {
   readonly #writesByIndex: Map<number, QueuedWrite>;
   readonly #controller = new AbortController();
+  #hasAbandonedWrite = false;
 
   constructor(writes: readonly QueuedWrite[]) {
     this.#writesByIndex = new Map(writes.entries());
@@ -177,7 +178,7 @@ class WaitingWrites {
       request.signal.addEventListener('abort', () => this.#abandon(index));
   }
 
-  /** Aborts when the last waiting write is aborted. */
+  /** Aborts when only aborted writes lack their results. The open request would keep a program from exiting. */
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
@@ -189,6 +190,7 @@ class WaitingWrites {
   take(index: number): QueuedWrite | undefined {
     const write = this.#writesByIndex.get(index);
     this.#writesByIndex.delete(index);
+    if (this.isEmpty && this.#hasAbandonedWrite) this.#controller.abort();
     return write;
   }
 
@@ -199,11 +201,11 @@ class WaitingWrites {
   }
 
   #abandon(index: number): void {
-    const write = this.take(index);
-    if (write === undefined) return;
+    if (!this.#writesByIndex.has(index)) return;
 
-    write.reject(write.request.signal.reason);
-    if (this.isEmpty) this.#controller.abort();
+    this.#hasAbandonedWrite = true;
+    const write = this.take(index);
+    write?.reject(write.request.signal.reason);
   }
 }
 
@@ -215,6 +217,7 @@ async function readResults(response: Response, waitingWrites: WaitingWrites): Pr
         .take(index)
         ?.resolve(createResponse(status, { get: (name) => headers[name] ?? null }, body));
     }
+    if (waitingWrites.signal.aborted) return;
   }
   if (!waitingWrites.isEmpty) throw new Error('the response has ended without the result of this write');
 }
