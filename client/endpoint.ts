@@ -2,6 +2,7 @@
  * Sends one attempt of a request to one endpoint, which is the URL of a node or of a load balancer. ./endpoint-pool.ts
  * chooses the endpoints and retries failed attempts.
  */
+import { waitUnlessAborted } from './abortable-wait.ts';
 import { LatticeError } from './errors.ts';
 import {
   classifyErrorResponse,
@@ -198,17 +199,4 @@ function createHeaders(
       );
   }
   return headers;
-}
-
-/** Waits for a value, but resolves with undefined if the signal aborts first. */
-function waitUnlessAborted<T>(value: T | Promise<T>, signal: AbortSignal): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const handleAbort = (): void => resolve(undefined);
-    if (signal.aborted) handleAbort();
-    signal.addEventListener('abort', handleAbort);
-
-    void Promise.resolve(value)
-      .then(resolve, reject)
-      .finally(() => signal.removeEventListener('abort', handleAbort));
-  });
 }

@@ -59,11 +59,17 @@ it('fails only the invalid write of a group, and goes on sending groups', async 
   expect(routes.filter((route) => route !== 'entry')).toHaveLength(2);
 });
 
-it('puts two writes of one key into different groups', async () => {
-  const { client, routes } = await connect();
-  await putAll(client, ['first', 'a', 'b', 'a', 'c']);
-  expect(routes).toEqual(['entry', 'write-group', 'write-group']);
-});
+it.each(['b', '..'])(
+  'lets no write overtake a grouped write of its key, beside the key %s',
+  async (neighbour) => {
+    const { client, routes } = await connect();
+    const writes = [client.put('first', 0), client.put('a', 1), client.put(neighbour, 0), client.put('a', 2)];
+    await Promise.allSettled([...writes, client.put('c', 0)]);
+
+    expect((await client.get('a'))?.value).toBe(2);
+    expect(routes.filter((route) => route === 'write-group')).toHaveLength(1);
+  },
+);
 
 it('requires a grouped write of the node that later reads its key', async () => {
   const { client, lattice } = await connect();

@@ -3,8 +3,9 @@
  * response or the error that it would get from `fetch`, so the rest of the client does not know about groups.
  *
  * A write is sent at once while no other write is under way. Otherwise it waits for the end of the current turn of the
- * event loop, and never for another write's response.
+ * event loop. A group may be sent late, or be refused and repeated, so a write waits for a grouped write of its key.
  */
+import { waitUnlessAborted } from './abortable-wait.ts';
 import { classifyErrorResponse } from './failures.ts';
 import { readTextBlocks } from './text-blocks.ts';
 
@@ -49,8 +50,15 @@ interface QueuedWrite {
 
 /** The writes that have the same query and the same token, and have not been sent yet. */
 interface OpenGroup {
-  readonly writesByKey: Map<HttpRequest['key'], QueuedWrite>;
+  readonly writes: QueuedWrite[];
   length: number;
+}
+
+/** The writes of one key that have no response yet. Only the first of them can be in a group. */
+interface RunningWrites {
+  count: number;
+  /** Resolves when the grouped write has ended, in whichever way. */
+  groupedWriteEnd?: Promise<unknown>;
 }
 
 /** One line of the response to a group. */
@@ -64,7 +72,7 @@ interface ResultLine {
 export class WriteGrouper {
   readonly #fetch: (request: HttpRequest) => Promise<Response>;
   readonly #openGroups = new Map<string, OpenGroup>();
-  #runningWriteCount = 0;
+  readonly #runningWritesByKey = new Map<string, RunningWrites>();
   /** Whether the latest successful response to a single write has announced groups. */
   #isAnnounced = false;
   /** On the clock of `performance.now()`. */
@@ -76,16 +84,27 @@ export class WriteGrouper {
 
   /** Sends any request, and settles as `fetch` would. */
   async send(request: HttpRequest): Promise<HttpResponse> {
-    if (request.key === undefined) return this.#fetch(request);
+    const { key, signal } = request;
+    if (key === undefined) return this.#fetch(request);
 
-    const mayGroup =
-      this.#runningWriteCount > 0 && this.#isAnnounced && performance.now() >= this.#pauseEndsAt;
+    const running = this.#runningWritesByKey.get(key) ?? { count: 0 };
+    const hasNeighbours = running.count === 0 && this.#runningWritesByKey.size > 0;
+    const mayGroup = hasNeighbours && this.#isAnnounced && performance.now() >= this.#pauseEndsAt;
     const json = mayGroup ? serializeSmallWrite(request) : null;
-    this.#runningWriteCount += 1;
+    running.count += 1;
+    this.#runningWritesByKey.set(key, running);
     try {
-      return await (json === null ? this.#sendAlone(request) : this.#enqueue(request, json));
+      if (json === null) {
+        if (running.groupedWriteEnd !== undefined) await waitUnlessAborted(running.groupedWriteEnd, signal);
+        return await this.#sendAlone(request);
+      }
+
+      const response = this.#enqueue(request, json);
+      running.groupedWriteEnd = response.catch(() => undefined);
+      return await response;
     } finally {
-      this.#runningWriteCount -= 1;
+      running.count -= 1;
+      if (running.count === 0) this.#runningWritesByKey.delete(key);
     }
   }
 
@@ -99,26 +118,22 @@ export class WriteGrouper {
     const groupKey = `${request.path} ${request.headers['Authorization']}`;
     const openGroup = this.#openGroups.get(groupKey);
     const group =
-      openGroup !== undefined && fitsIntoGroup(openGroup, request, json)
-        ? openGroup
-        : this.#openGroup(groupKey);
+      openGroup !== undefined && fitsIntoGroup(openGroup, json) ? openGroup : this.#openGroup(groupKey);
     group.length += json.length;
-    return new Promise((resolve, reject) =>
-      group.writesByKey.set(request.key, { request, json, resolve, reject }),
-    );
+    return new Promise((resolve, reject) => group.writes.push({ request, json, resolve, reject }));
   }
 
   #openGroup(groupKey: string): OpenGroup {
-    const group: OpenGroup = { writesByKey: new Map(), length: 0 };
+    const group: OpenGroup = { writes: [], length: 0 };
     this.#openGroups.set(groupKey, group);
     runAtEndOfTurn(() => {
       if (this.#openGroups.get(groupKey) === group) this.#openGroups.delete(groupKey);
-      void this.#sendGroup(group.writesByKey.values());
+      void this.#sendGroup(group.writes);
     });
     return group;
   }
 
-  async #sendGroup(queuedWrites: Iterable<QueuedWrite>): Promise<void> {
+  async #sendGroup(queuedWrites: readonly QueuedWrite[]): Promise<void> {
     const writes: QueuedWrite[] = [];
     for (const write of queuedWrites) {
       if (write.request.signal.aborted) write.reject(write.request.signal.reason);
@@ -222,10 +237,8 @@ async function readResults(response: Response, waitingWrites: WaitingWrites): Pr
   if (!waitingWrites.isEmpty) throw new Error('the response has ended without the result of this write');
 }
 
-function fitsIntoGroup({ writesByKey, length }: OpenGroup, { key }: HttpRequest, json: string): boolean {
-  return (
-    writesByKey.size < MAX_GROUP_WRITES && length + json.length <= MAX_GROUP_LENGTH && !writesByKey.has(key)
-  );
+function fitsIntoGroup({ writes, length }: OpenGroup, json: string): boolean {
+  return writes.length < MAX_GROUP_WRITES && length + json.length <= MAX_GROUP_LENGTH;
 }
 
 /** Adds the headers to the write's body. Returns null if the write is too long for a group. */

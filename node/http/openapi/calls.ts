@@ -281,7 +281,8 @@ export const CALLS: readonly ApiCall[] = [
       'is written.\n\nOtherwise the response has one line of JSON for each write, which is sent as soon as that ' +
       'write has ended. The line has the `index` of the write, and the `status`, the `headers` and the `body` of ' +
       'its response. The body is a string with JSON text. If the response ends without the line of a write, that ' +
-      'write may or may not have been applied.',
+      'write may or may not have been applied.\n\nEach write has either `value` or `delete`, as in ' +
+      '`{"writes":[{"key":"a","value":1,"headers":{"if-none-match":"*"}},{"key":"b","delete":true}]}`.',
     query: WriteQuery,
     body: schemas.WriteGroupRequest,
     responses: { 200: 'One line for each write, as `application/x-ndjson`.' },
