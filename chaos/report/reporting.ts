@@ -6,7 +6,7 @@
  * `junit.ts` for junit.xml, and `progress.ts`, `gate-outcome.ts` and `text.ts` for the output on the terminal.
  * `shared/folder.ts` explains which files may leave the machine.
  */
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { formatDuration } from '../core/util/duration.ts';
 import type { Op } from '../core/history/op.ts';
@@ -101,8 +101,12 @@ export async function runGateAndReport(
 export async function reportMergedGate(gate: CompletedGate, target: Target): Promise<void> {
   const overviewsByRun = new Map<string, readonly ScenarioOverview[]>();
   for (const { results, directory } of gate.attempts) {
+    // The shared copy of a plug-in's run may have no history.
+    const historyFile = path.join(directory, RUN_FILES.history);
+    if (!existsSync(historyFile)) continue;
+
     const overviewBuilder = new OverviewBuilder(target, results.nodes.length);
-    for await (const op of readHistory(path.join(directory, RUN_FILES.history))) overviewBuilder.add(op);
+    for await (const op of readHistory(historyFile)) overviewBuilder.add(op);
     overviewsByRun.set(results.runId, overviewBuilder.build(results));
   }
 

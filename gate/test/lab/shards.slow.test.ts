@@ -15,6 +15,7 @@ import target from '../support/small-gate-target.ts';
 const MAIN = fileURLToPath(new URL('../../main.ts', import.meta.url));
 const TARGET_FILE = fileURLToPath(new URL('../support/small-gate-target.ts', import.meta.url));
 const LATE_ERROR_TARGET_FILE = fileURLToPath(new URL('../support/late-error-target.ts', import.meta.url));
+const PRIVATE_TARGET_FILE = fileURLToPath(new URL('../support/private-gate-target.ts', import.meta.url));
 const TARGET_OPTIONS = ['--target', TARGET_FILE, '--cluster', 'simulated'];
 const TIMEOUT_MS = 180_000;
 
@@ -61,6 +62,28 @@ it(
     );
 
     expect(verification).toMatchObject({ status: 0 });
+  },
+  TIMEOUT_MS,
+);
+
+it(
+  'merges the shared folders of shards, which is all that a job uploads of a private system',
+  () => {
+    const options = ['--target', PRIVATE_TARGET_FILE, '--cluster', 'simulated'];
+    for (const index of [1, 2])
+      runLab('--shard', `${index}/2`, '--seed', '1', '--nodes', '3', '--results', `job${index}`, ...options);
+
+    const merging = runLab(
+      'merge',
+      'job1/latest/shared',
+      'job2/latest/shared',
+      '--results',
+      'jobs',
+      ...options,
+    );
+
+    expect(merging).toMatchObject({ status: 0, stdout: expect.stringMatching(/^2 of 2 scenarios passed/m) });
+    expect(readGate(path.join(cwd, 'jobs', 'latest', 'shared'))).toMatchObject({ verdict: 'pass' });
   },
   TIMEOUT_MS,
 );
