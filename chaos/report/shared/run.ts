@@ -59,12 +59,17 @@ export async function writeSharedRun(localRun: Run, options: SharingOptions): Pr
     faultCount: evaluator.tally.faultCount,
     interrupted: localResults.interrupted,
   };
+  // The evaluator lacks the later chapters if a plug-in has refused the shared history.
+  const chapters = localResults.chapters?.map((chapter) => ({
+    ...chapter,
+    says: reducer.reduceDescription(chapter.says),
+  }));
   const results: RunResults = {
     ...localResults,
     says: reducer.reduceDescription(localResults.says),
     reasons: computeRunVerdict(findings).reasons,
     unproven: listUnprovenReasons(findings)[0] ?? null,
-    ...(localResults.chapters === undefined ? {} : { chapters: evaluator.chapters }),
+    ...(chapters === undefined ? {} : { chapters }),
     checks,
     aborts: aborts.map(({ message }) => message),
   };

@@ -24,7 +24,7 @@ export function readShardSummaries(directories: readonly string[]): readonly Swe
     const patterns = ['', '*/', '*/*/'].map((prefix) => `${prefix}${SUMMARY_FILE}`);
     const names = existsSync(directory) ? globSync(patterns, { cwd: directory }) : [];
     if (names.length === 0)
-      throw new UsageError(`${directory} has no results of a sweep. Pass the directories of the shards`);
+      throw new UsageError(`${directory} has no results of a shard. Pass the directories of the shards`);
     // The link `latest` leads to one of the other directories.
     return names.map((name) => realpathSync(path.join(directory, name)));
   });
