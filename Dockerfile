@@ -19,7 +19,7 @@ RUN --mount=type=cache,target=/root/.npm,sharing=locked \
     npm ci --workspace node --no-audit --no-fund
 COPY scripts/build.ts scripts/licences.ts scripts/
 COPY scripts/licences scripts/licences
-COPY client/server-sent-events.ts client/
+COPY client/server-sent-events.ts client/text-blocks.ts client/
 COPY node node
 RUN node scripts/build.ts
 

@@ -30,6 +30,7 @@ export const NODE_IMAGE_INPUTS = [
   'scripts/licences.ts',
   'scripts/licences',
   'client/server-sent-events.ts',
+  'client/text-blocks.ts',
   'node',
 ];
 
