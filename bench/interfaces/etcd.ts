@@ -65,14 +65,6 @@ function createHttpApi(cluster: EtcdCluster, serverIndex: number): Api {
 }
 
 function createLibraryApi(client: Etcd3): Api {
-  const readRange = async (key: string, end = ''): Promise<readonly unknown[]> => {
-    const { kvs } = await client.kv.range({
-      key: Buffer.from(key),
-      range_end: Buffer.from(end),
-      serializable: true,
-    });
-    return kvs.map(({ value }) => parseValue(value));
-  };
   const createPut = (key: string, value: string): { readonly key: Buffer; readonly value: Buffer } => ({
     key: Buffer.from(key),
     value: Buffer.from(`"${value}"`),
@@ -82,7 +74,7 @@ function createLibraryApi(client: Etcd3): Api {
     put: async (key, value) => {
       await client.kv.put(createPut(key, value));
     },
-    get: async (key) => (await readRange(key))[0],
+    get: (key) => client.get(key).serializable(true).json(),
     putAll: async (keys, value) => {
       await client.kv.txn({ success: keys.map((key) => ({ request_put: createPut(key, value) })) });
     },
@@ -93,7 +85,7 @@ function createLibraryApi(client: Etcd3): Api {
       });
       if (!succeeded) throw new Error(`etcd has refused to create the new key ${key}`);
     },
-    list: (prefix) => readRange(prefix, prefix + PREFIX_END),
+    list: async (prefix) => Object.values(await client.getAll().prefix(prefix).serializable(true).json()),
   };
 }
 
