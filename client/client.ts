@@ -26,6 +26,8 @@ import { ENTRY_PATH } from './write-groups.ts';
 
 const STATE_PATH = '/api/lattice/state';
 const DELETE_PREFIX_PATH = '/api/lattice/delete-prefix';
+/** The largest page that a node allows. A node shortens a page of large values itself. */
+const PAGE_SIZE = '1000';
 const IDEMPOTENCY_KEY_BYTES = 16;
 
 type BatchOptions = Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'>;
@@ -213,7 +215,7 @@ export class LatticeClient {
    * for await (const { key, value } of client.list({ prefix: 'user/' })) console.log(key, value);
    */
   async *list<T = Json>(range: Range = {}): AsyncGenerator<EntryWithSiblings<T>, void, undefined> {
-    for await (const { entries = [], stale } of this.#fetchPages(range, {})) {
+    for await (const { entries = [], stale } of this.#fetchPages(range, { limit: PAGE_SIZE })) {
       const staleField = stale ? { stale } : {};
       for (const entry of entries) yield { ...(entry as EntryWithSiblings<T>), ...staleField };
     }
@@ -226,7 +228,7 @@ export class LatticeClient {
    * for await (const key of client.keys({ start: 'order/100', end: 'order/200' })) console.log(key);
    */
   async *keys(range: Range = {}): AsyncGenerator<string, void, undefined> {
-    for await (const { keys = [] } of this.#fetchPages(range, { keys: '1', limit: '1000' })) yield* keys;
+    for await (const { keys = [] } of this.#fetchPages(range, { keys: '1', limit: PAGE_SIZE })) yield* keys;
   }
 
   /**

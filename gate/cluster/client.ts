@@ -45,7 +45,7 @@ export interface KeyValueClient extends Pick<
 }
 
 export interface KeyValueClientOptions {
-  /** The number of entries on each page of a listing. By default, the node chooses it. */
+  /** The number of entries on each page of a listing. By default, the public client chooses it. */
   readonly pageSize?: number;
   /**
    * Called for each attempt that got a 5xx response, or no response at all, in which case `status` is 0. The client may
@@ -332,12 +332,13 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
     init: RequestInit | undefined,
     { pageSize, onFailedAttempt }: KeyValueClientOptions,
   ): Promise<Response> {
-    const { pathname, search, searchParams } = new URL(input instanceof Request ? input.url : input);
+    const url = new URL(input instanceof Request ? input.url : input);
+    const { searchParams } = url;
     const isListing = searchParams.has('entries') && !searchParams.has('keys') && !searchParams.has('count');
-    const limitParameter = pageSize !== undefined && isListing ? `&limit=${pageSize}` : '';
+    if (pageSize !== undefined && isListing) searchParams.set('limit', String(pageSize));
 
     try {
-      const response = await fetch(this.#getUrl() + pathname + search + limitParameter, init);
+      const response = await fetch(this.#getUrl() + url.pathname + url.search, init);
 
       // The header `Aethel-Require` tells a node to respond with 503 if it is cut off from all other members. Such a
       // response is not a failure, because the client then repeats the request without the header.
