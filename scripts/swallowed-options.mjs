@@ -18,8 +18,8 @@ const SCRIPT_OPTIONS = `
   fail-fast failures faults from full full-mesh-max gate host ids include-private jobs junit lattice-token-file library
   link memory module most nodes number once other-sites out pairs plot port print profile quick receipts records repeats
   results resume round-trip rounds runs saturated-seconds schedule seconds seed seeds service shard site site-dir sites
-  start start-limit static strict-timing suspicion-ms sweep target terminal transfers trust turns var wave whole-gate
-  wire workload writes zones
+  start start-limit static strict-timing suspicion-ms sweep target terminal transfers trust turn-ms turns var
+  warm-up wave whole-gate wire workload writes zones
 `
   .trim()
   .split(/\s+/);
