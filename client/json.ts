@@ -18,11 +18,8 @@ const MAX_NUMBER_LENGTH_IN_ERROR = 40;
 const STRING_OR_NUMBER = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*/g;
 /** Matches a number that a double might not hold, because it has 16 or more characters or a three-digit exponent. */
 const LONG_NUMBER = /.{16}|e[+-]?\d{3}/i;
-/**
- * Matches an escape sequence, or the start of a long number. It also matches some harmless strings, but a text without
- * a match needs no closer look.
- */
-const ESCAPE_OR_LONG_NUMBER = /\\|(?:^|[:,[\s])-?\d(?:[\d.e+-]{14}|[\d.]*e[+-]?\d{3})/i;
+/** Matches the start of such a number inside an object or an array. It also matches some harmless strings. */
+const LONG_NUMBER_START = /[:,[]\s*-?\d(?:[\d.eE+-]{14}|[\d.]*[eE][+-]?\d{3})/;
 
 /**
  * Serialises a value as JSON.
@@ -107,7 +104,8 @@ export function parseResponse(text: string, parsedValue?: unknown): unknown {
  * @throws RangeError if a number might be rounded. Only a faulty node can store such a number.
  */
 export function parse(text: string, value: unknown = JSON.parse(text)): unknown {
-  if (!ESCAPE_OR_LONG_NUMBER.test(text)) return value;
+  const needsScan = typeof value === 'number' || text.includes('\\') || LONG_NUMBER_START.test(text);
+  if (!needsScan) return value;
 
   // This scan looks for numbers that were rounded, and for property names with escape sequences, which V8 may have
   // misread (see `parseWithEscapedNames`).
