@@ -32,6 +32,19 @@ describe.each([
     expect(countSentBytes()).toBeLessThan(5.5 * LARGE_VALUE.length);
   });
 
+  it('cross a thin line once if a later write overtakes those that have timed out in the queue', () => {
+    const { world, hosts, writer, reader, countSentBytes } = startCluster(2);
+    reader.exchanges.bandwidthBytesPerMs = 0.6 * THIN_LINE_BYTES_PER_MS;
+
+    for (let index = 0; index < 5; index += 1)
+      writer.write([{ key: `large/${index}`, value: LARGE_VALUE }], () => undefined, acks);
+    world.runTo(world.now + 5_500);
+    writer.write([{ key: 'small', value: '1' }], () => undefined, acks);
+
+    expect(world.runUntil(() => haveEqualRoots(hosts), world.now + 30_000)).toBe(true);
+    expect(countSentBytes()).toBeLessThan(5.5 * LARGE_VALUE.length);
+  });
+
   it('cross a line once that is a little too thin for their time limit', () => {
     const { world, hosts, writer, reader, countSentBytes } = startCluster(2);
     reader.exchanges.bandwidthBytesPerMs = THIN_LINE_BYTES_PER_MS / 2;

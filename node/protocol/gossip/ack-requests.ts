@@ -99,10 +99,7 @@ export class AckRequestQueues {
   enqueue(member: NodeId, writeNumber: number, records: readonly SignedRecord[]): void {
     const queues = this.#getOrCreateQueues(member);
     if (queues.bytesSinceCleanup > this.#options.cleanupAfterBytes) {
-      const finishedEntries = queues.mainQueue.entries.filter(
-        (entry) => !this.#isWritePending(entry.writeNumber),
-      );
-      this.#onUnsent(member, [...iterateRecords(finishedEntries)]);
+      this.#handBackFinishedWrites(member, queues);
       this.#removeFinishedWrites(queues);
     }
 
@@ -211,6 +208,7 @@ export class AckRequestQueues {
 
     const { entries, sourceQueue } = queues.inFlight;
     queues.inFlight = null;
+    if (failure === 'abandoned') this.#handBackFinishedWrites(member, queues);
     sourceQueue.entries = [...entries, ...sourceQueue.entries];
 
     const isRefusal = typeof failure === 'object';
@@ -295,6 +293,12 @@ export class AckRequestQueues {
   #pauseQueue(queue: RetryQueue, now: number): void {
     queue.pausedUntil = now + queue.nextPauseMs;
     queue.nextPauseMs = Math.min(2 * queue.nextPauseMs, this.#options.maxRetryDelayMs);
+  }
+
+  /** Call this before `#removeFinishedWrites`, while the main queue has only records that were never sent. */
+  #handBackFinishedWrites(member: NodeId, { mainQueue }: MemberQueues): void {
+    const finishedEntries = mainQueue.entries.filter(({ writeNumber }) => !this.#isWritePending(writeNumber));
+    if (finishedEntries.length > 0) this.#onUnsent(member, [...iterateRecords(finishedEntries)]);
   }
 
   /** Removes the records of the writes that have succeeded or timed out. */
