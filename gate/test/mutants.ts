@@ -503,6 +503,7 @@ export const MUTANTS: readonly Mutant[] = [
     promise: null,
     edits: [
       { point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, clusterTimeMs) + 900;' },
+      { point: 'monotonic-expiry', code: () => 'const dueAt = step.now;' },
     ],
     scenario: 'p2p-cut',
     caughtBy: 'expiry',

@@ -206,6 +206,7 @@ export class Expiries {
       if (deadline === null) break;
 
       const heap = ownDeadline === null ? deadlines.others : deadlines.own;
+      // mutation point: monotonic-expiry
       const dueAt = this.#computeMonotonicDueTime(deadline, ownDeadline === null ? turnDelayMs : null);
       sometimes(dueAt > step.now, 'the monotonic clock defers an expiry');
       if (dueAt > step.now) {
