@@ -7,6 +7,7 @@
  * `CLUSTER` names the backend (default: processes), `SEED` repeats a run, and `SCENARIO` selects one scenario.
  */
 import { randomInt } from 'node:crypto';
+import { jest } from '@jest/globals';
 import type { Backend, Scenario } from 'aethel-chaos/plugin';
 import { listFailedCheckers } from '../../chaos/core/run/results.ts';
 import { SCENARIOS } from '../scenarios/index.ts';
@@ -18,6 +19,9 @@ import { playOnce } from './play-once.ts';
 const { SCENARIO, CLUSTER = 'processes', SEED = randomInt(2 ** 32) } = process.env;
 const scenarios = [...SCENARIOS.values()].filter(({ name }) => name === (SCENARIO ?? name));
 const backendOf = ({ backend }: { readonly backend?: Backend }): Backend => backend ?? (CLUSTER as Backend);
+
+// On two slow cores, `pairs-damage` takes longer than the usual ten minutes.
+jest.setTimeout(1_800_000);
 
 describe.each(['processes', 'containers'] as const)('control: the sound node on %s', (backend) => {
   for (const scenario of scenarios)
