@@ -295,7 +295,7 @@ export class AckRequestQueues {
     queue.nextPauseMs = Math.min(2 * queue.nextPauseMs, this.#options.maxRetryDelayMs);
   }
 
-  /** Call this before `#removeFinishedWrites`, while the main queue has only records that were never sent. */
+  /** Call this before `#removeFinishedWrites`, and before the records in flight return to the queue. */
   #handBackFinishedWrites(member: NodeId, { mainQueue }: MemberQueues): void {
     const finishedEntries = mainQueue.entries.filter(({ writeNumber }) => !this.#isWritePending(writeNumber));
     if (finishedEntries.length > 0) this.#onUnsent(member, [...iterateRecords(finishedEntries)]);
