@@ -159,8 +159,8 @@ it('does not count a repetition with the same idempotency key', () => {
   });
 });
 
-const addPeriod = (list: 'gaps' | 'outages', service: string): ShopOptions => ({
-  changeLog: (log) => log[list].push({ service, startedAt: FAULT_AT, endedAt: FAULT_AT + 500 }),
+const addPeriod = (list: 'gaps' | 'outages', service: string, startedAt = FAULT_AT): ShopOptions => ({
+  changeLog: (log) => log[list].push({ service, startedAt, endedAt: startedAt + 500 }),
 });
 
 it.each<[string, string, ShopOptions]>([
@@ -177,6 +177,21 @@ it.each<[string, string, ShopOptions]>([
     symptoms: [],
     warnings: [expect.stringContaining(reason)],
   });
+});
+
+it.each([
+  ['only warns if the end of a late repair may be unseen', 1_500, 0],
+  ['finds an unfinished repair although the proxy has missed writes long after it', 5_000, 1],
+])('%s', (_, gapDelayMs, symptomCount) => {
+  const repairWithRetries = `charge order 500 ${'charge '.repeat(12).trim()}`;
+  const { symptoms, warnings } = checkShop(repairWithRetries, {
+    intervalsMs: [1_000],
+    usualSteps: 'charge order paid 201',
+    charge: { key: 'a' },
+    ...addPeriod('gaps', 'db', FAULT_AT + gapDelayMs),
+  });
+
+  expect([symptoms.length, warnings.length]).toEqual([symptomCount, 1 - symptomCount]);
 });
 
 it('gives no false finding, however the requests overlap and their ids coincide', async () => {

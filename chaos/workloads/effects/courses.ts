@@ -10,7 +10,7 @@ import type { UsualEffects } from './usual-effects.ts';
 
 /** A request that equals a failed one is its retry, unless the workload sends it more often than this. */
 const MAX_RETRIES = 5;
-/** A server may confirm a write this long after its request has ended. */
+/** A server may confirm a write this long after its request has ended, or after the request's previous effect. */
 const LATE_COMMIT_MS = 1_000;
 /** A connection that a fault has broken may fail a request this long after the fault. */
 const AFTERMATH_MS = 2_000;
@@ -109,10 +109,12 @@ class CourseBuilder {
     const { coursesByRoute, backgroundKinds, settlingMs } = usualEffects;
     const { route, to, startedAt, endedAt, status, isAccepted } = request;
     const usual = coursesByRoute.get(route) ?? [];
+    // A timer may still be finishing a request that has failed.
+    const activeUntil = Math.max(endedAt, effects.findLast(({ link }) => link !== 'shared')?.effect.at ?? 0);
     const unseenEffects = usual
       .flatMap((course) => course.effects)
       .filter(({ kind, to: service, isLater }) => {
-        const dueAt = isLater ? Infinity : endedAt + LATE_COMMIT_MS;
+        const dueAt = isLater ? Infinity : activeUntil + LATE_COMMIT_MS;
         const hasGap = this.#log.gaps.some(
           (gap) => gap.service === service && overlaps(gap, startedAt, dueAt),
         );
