@@ -90,7 +90,7 @@ describe('with an outside provider, and a workload that checks nothing', () => {
   it.each([
     ['S29', /^Duplicate call: .* makes provider accept "POST \/mails" more than once when /m],
     ['S30', /^Dropped work: POST .* when .* \[app → (provider: POST \/payments|server: UPDATE orders)\]/m],
-    ['S32', /^Duplicate call: .* "POST \/payouts" more than once when the message is delivered again/m],
+    ['S32', /^Duplicate call: .* "POST \/payouts" more than once when .*\((first delivery|lost ack)\)\]/m],
   ])(
     'finds %s',
     async (CASE, finding) => {
