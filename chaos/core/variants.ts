@@ -79,6 +79,7 @@ export type PointKind = (typeof POINT_KINDS)[number];
  * - `main-call`: The message is a mail, or one of the first few types of HTTP request on its link.
  * - `delivery`: A broker delivers the message again if the connection closes before its acknowledgement.
  * - `outside`: The message is a call to another party than a database: HTTP, an encrypted message, or any to a mock.
+ * - `follows-call`: The message is usually its sender's first write after a mail or an unsafe HTTP request.
  * - `polling`: The service keeps sending the same message, whatever the workload does.
  * - `distinct`: No two such messages were equal, so that an equal one is a retry.
  * - `may-not-recur`: The message was seen only on a new connection, and is not known to be part of a handshake.
@@ -105,6 +106,7 @@ export const POINT_TRAITS = [
   'main-call',
   'delivery',
   'outside',
+  'follows-call',
   'polling',
   'distinct',
   'may-not-recur',

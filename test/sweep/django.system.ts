@@ -15,7 +15,7 @@ const LIMIT_MS = 10_800_000;
 const FINDINGS = {
   M1: /^Accepted without a record: POST \/orders makes payments accept .* \[api → db: /m,
   M2: /^Duplicate call: POST \/orders makes payments accept .* \[api → payments: POST \/v1\/charges\]/m,
-  M3: /^Dropped work: POST \/orders .* \[(api → (broker|db): |broker\])/m,
+  M3: /^Dropped work: POST \/orders commits, but api .* \[(api → (broker|db): |broker\])/m,
   M4: /^Duplicate mail: POST \/orders .* \[worker → db: /m,
   M5: /^Duplicate row: POST \/orders makes db accept "INSERT INTO shop_shipment" .* \[worker → /m,
   M6: /^Race: POST \/orders makes payments accept .* \[test → api: POST \/orders \{card, coupon/m,

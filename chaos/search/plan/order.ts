@@ -22,6 +22,8 @@ export interface OrderOptions {
 const WEIGHTS_BY_TRAIT: readonly (readonly [PointTrait, number])[] = [
   ['polling', 0.03],
   ['outside', 1.5],
+  // If such a write fails, the other party has acted already.
+  ['follows-call', 1.5],
   ['write', 1],
   ['error-path', 1],
 ];

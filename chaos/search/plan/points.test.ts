@@ -305,6 +305,26 @@ it("tells a framework's polling from the work of the application", () => {
   ]);
 });
 
+it('notices the write that records a call or a mail of the same node', () => {
+  const round = [
+    'api-1 INSERT',
+    'api-1 POST /charges',
+    'api-2 DELETE',
+    'api-1 UPDATE',
+    'api-2 message',
+    'api-2 SET',
+  ];
+  const requests = [...round, ...round].map((line, at) => ({
+    ...createParsedRequest(line.slice(6), { kind: 'write' }),
+    from: line.slice(0, 5),
+    at,
+  }));
+
+  const { points } = listMessagePoints(requests.toReversed(), LAYOUT);
+
+  expect(listPointsWith('follows-call', points).toSorted()).toEqual(['api → db: SET', 'api → db: UPDATE']);
+});
+
 it('disturbs the requests to a mock, but does not test the mock itself', () => {
   const layout = { ...LAYOUT, mocks: ['db'] };
   const requests = [

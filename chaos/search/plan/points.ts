@@ -56,6 +56,13 @@ export interface PointSelection {
 
 type LinkMessageType = MessageType & { readonly isPolling: boolean };
 
+/** What the points of one link need to know about the others. */
+interface ProjectContext {
+  readonly workloadRoutes: ReadonlySet<string>;
+  readonly writesAfterCalls: ReadonlySet<RecordedRequest>;
+  readonly layout: Layout;
+}
+
 /** The number of replicas of a service that get a point. Each further replica would cost a long trial. */
 const MAX_REPLICAS = 3;
 /** The name that SMTP gives to the content of a mail. */
@@ -173,6 +180,7 @@ export function listMessagePoints(requests: readonly RecordedRequest[], layout: 
   const workloadRoutes = new Set(
     listMessageTypes(requests.filter(isWorkloadHttpRequest)).map(({ name }) => name),
   );
+  const context = { workloadRoutes, writesAfterCalls: findWritesAfterCalls(links), layout };
   const points: FaultPoint[] = [];
   let omittedCount = 0;
   for (const link of links) {
@@ -182,7 +190,7 @@ export function listMessagePoints(requests: readonly RecordedRequest[], layout: 
 
     const hasNoOrdinaryType = allTypes.length > types.length && types.every((type) => type.isHandshake);
     if (hasNoOrdinaryType) types.push({ ...createCatchAllType(link.requests), isPolling: false });
-    points.push(...createPointsOfLink(link, types, workloadRoutes, layout));
+    points.push(...createPointsOfLink(link, types, context));
   }
 
   const isWrite = (point: FaultPoint): boolean => point.traits.includes('write');
@@ -198,11 +206,22 @@ function listTypes(link: Link, allLinks: readonly Link[]): readonly LinkMessageT
   }));
 }
 
+/** Returns the first write of a node after each of its mails and unsafe HTTP requests. */
+function findWritesAfterCalls(links: readonly Link[]): ReadonlySet<RecordedRequest> {
+  const isCall = (request: RecordedRequest | undefined): boolean =>
+    request?.message?.isHttp === true || request?.message?.name === MAIL_NAME;
+  const allWrites = links
+    .flatMap(({ requests }) => requests)
+    .filter(({ message }) => message?.kind === 'write')
+    .toSorted((a, b) => a.at - b.at);
+  const writesOfNodes = Map.groupBy(allWrites, ({ from }) => from).values();
+  return new Set(writesOfNodes.flatMap((writes) => writes.filter((_, index) => isCall(writes[index - 1]))));
+}
+
 function createPointsOfLink(
   link: Link,
   types: readonly LinkMessageType[],
-  workloadRoutes: ReadonlySet<string>,
-  layout: Layout,
+  { workloadRoutes, writesAfterCalls, layout }: ProjectContext,
 ): readonly FaultPoint[] {
   const awaitedTypes = types.filter(
     (type) => link.sender !== TEST_PROCESS && type.hasResponse && !type.isHandshake && !type.isPolling,
@@ -222,8 +241,10 @@ function createPointsOfLink(
   return types.map((type) => {
     const point = createMessagePoint(link, type, layout);
     const mayBeRepeated = type.isWrite || point.traits.includes('outside');
+    const afterCallCount = type.requests.filter((request) => writesAfterCalls.has(request)).length;
     const traits = listTraits({
       polling: type.isPolling,
+      'follows-call': 2 * afterCallCount > type.requests.length,
       'main-call': mainCalls.includes(type),
       'may-not-recur': mayNotRecur(type),
       'may-time-out': awaitedTypes.includes(type) && (mayBeRepeated || type === mainRead),

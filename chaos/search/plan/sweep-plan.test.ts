@@ -66,6 +66,20 @@ it('begins the long trials at once, beside the short ones', async () => {
   ]);
 });
 
+it('begins with the calls to other parties, with the writes that record them, and with their timeouts', async () => {
+  const points = [
+    ...POINTS,
+    ...createPoints('api → db', 1, ['follows-call', 'write']),
+    ...createPoints('api → bank', 1, ['main-call', 'outside']),
+  ];
+
+  const { requests } = (await sweepModel(SOUND, { state: createSweepState(points), jobs: 2 })).projects;
+
+  const [shortKeys, longKeys] = requests.map(({ trials }) => trials.map(getTrialKey));
+  expect(shortKeys?.find((key) => key.includes('→ db'))).toBe('lose-response api → db: follows-call 0');
+  expect(longKeys).toEqual(['no-response api → bank: main-call 0']);
+});
+
 it.each([
   [1, 1],
   [1, 3],

@@ -254,7 +254,8 @@ class SweepPlan implements SearchPlan {
   }
 
   #mostlyWaits(trial: Trial): boolean {
-    return (this.#options.variants.getVariant(trial).holdMs ?? 0) >= MIN_WAITING_MS;
+    const { holdMs = 0, typicalMs = 0 } = this.#options.variants.getVariant(trial);
+    return holdMs + typicalMs >= MIN_WAITING_MS;
   }
 
   #hasTimeFor(trials: readonly Trial[]): boolean {

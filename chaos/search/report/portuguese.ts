@@ -392,7 +392,7 @@ export const SWEEP_TRANSLATIONS: Translations = {
   '{request} makes {service} accept "{effect}", but commits none of its rows':
     '{request} faz {service} aceitar "{effect}", mas não grava nenhuma de suas linhas',
   '{request} succeeds without its usual effects': '{request} tem sucesso sem seus efeitos habituais',
-  '{request} commits, but its further effects never follow':
-    '{request} grava, mas seus demais efeitos nunca ocorrem',
+  '{request} commits, but {service} never finishes the work':
+    '{request} grava, mas {service} nunca conclui o trabalho',
   '{first} beside {second}': '{first} junto com {second}',
 };

@@ -112,13 +112,13 @@ const BUGS = [
   ],
   [
     'charge stock order paid 500',
-    'further effects never follow: POST /orders still lacked "INSERT INTO shipments"',
+    'api never finishes the work: POST /orders still lacked "INSERT INTO shipments"',
   ],
   [
     'charge stock order paid job 201 shipment',
-    'further effects never follow: POST /orders still lacked "mail"',
+    'worker never finishes the work: POST /orders still lacked "mail"',
   ],
-  ['charge stock order 500', 'further effects never follow: POST /orders still lacked "UPDATE orders"'],
+  ['charge stock order 500', 'api never finishes the work: POST /orders still lacked "UPDATE orders"'],
   ['charge alert 500', 'Accepted without a record'],
   ['charge 200', 'Accepted without a record'],
   [`charge! charge! refund ${USUAL}`, 'Duplicate call'],

@@ -141,10 +141,14 @@ function findOmission(course: RequestCourse): Deviation | null {
   const hasAddedData = ownEffects.some(({ effect }) => effect === 'insert' || effect === 'increment');
   const harmless = !isAccepted && outsideEffect === undefined && !(hasCommittedAll && hasAddedData);
 
+  // A job that was never published and one that a worker has lost are different bugs.
+  const firstAbsent = usual.effects.find(
+    (effect) => !effect.isDoubtful && !isPresent(effect, course, { countsEmpty: true }),
+  );
   const symptom =
     isAccepted && doneRows.length === 0
       ? `False success: ${route} succeeds without its usual effects`
-      : `Dropped work: ${route} commits, but its further effects never follow`;
+      : `Dropped work: ${route} commits, but ${firstAbsent?.from} never finishes the work`;
   const unseen = missing.every(({ kind }) => unseenKinds.includes(kind));
   const hasRun = ({ kind }: UsualEffect): boolean => course.effects.some((effect) => effect.kind === kind);
   const cursor =
