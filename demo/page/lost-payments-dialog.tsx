@@ -1,6 +1,6 @@
 /** A dialog of the demo's page that lists the settled payments that the takeover of a site has lost. */
-import { useEffect, useRef } from 'preact/hooks';
 import type { TakeoverResult } from '../room/model.ts';
+import { ModalDialog } from './modal-dialog.tsx';
 import { usePage } from './page-context.ts';
 
 interface LostPaymentsDialogProps {
@@ -10,15 +10,11 @@ interface LostPaymentsDialogProps {
 
 export function LostPaymentsDialog({ result, onClose }: LostPaymentsDialogProps) {
   const { texts, formatter } = usePage();
-  const dialogRef = useRef<HTMLDialogElement>(null);
-  useEffect(() => dialogRef.current?.showModal(), []);
-
   const { drillView: drillTexts } = texts;
   const omittedCount = result.lostCount - result.firstLostPayments.length;
 
   return (
-    <dialog ref={dialogRef} class="receipt lost-payments" aria-labelledby="lost-title" onClose={onClose}>
-      <h2 id="lost-title">{drillTexts.lostLabel}</h2>
+    <ModalDialog title={drillTexts.lostLabel} class="receipt lost-payments" onClose={onClose}>
       <p>{drillTexts.lossExplanation}</p>
       {/* The list scrolls, so the keyboard must be able to reach it. */}
       <dl tabIndex={0}>
@@ -32,11 +28,6 @@ export function LostPaymentsDialog({ result, onClose }: LostPaymentsDialogProps)
         ))}
       </dl>
       {omittedCount > 0 && <p>{drillTexts.describeOmittedPayments(formatter.formatCount(omittedCount))}</p>}
-      <div class="button-row">
-        <button type="button" class="button is-quiet" onClick={() => dialogRef.current?.close()}>
-          {texts.closeButton}
-        </button>
-      </div>
-    </dialog>
+    </ModalDialog>
   );
 }

@@ -1,6 +1,6 @@
 /** A dialog of the demo's page that shows what a payment's receipt proves, and offers the signed JSON as a download. */
-import { useEffect, useRef } from 'preact/hooks';
 import type { PaymentAttempt, ReceiptView } from '../room/model.ts';
+import { ModalDialog } from './modal-dialog.tsx';
 import { usePage } from './page-context.ts';
 
 interface ReceiptDialogProps {
@@ -11,9 +11,6 @@ interface ReceiptDialogProps {
 
 export function ReceiptDialog({ attempt, receipt, onClose }: ReceiptDialogProps) {
   const { texts, formatter } = usePage();
-  const dialogRef = useRef<HTMLDialogElement>(null);
-  useEffect(() => dialogRef.current?.showModal(), []);
-
   const { receiptDialog: labels, paymentsView } = texts;
   const rows = [
     [labels.outcome, paymentsView.outcomes[attempt.outcome]],
@@ -26,10 +23,18 @@ export function ReceiptDialog({ attempt, receipt, onClose }: ReceiptDialogProps)
     [labels.entry, formatter.formatCount(receipt.entry)],
     [labels.id, receipt.id],
   ];
+  const downloadLink = (
+    <a
+      class="button"
+      href={`data:application/json,${encodeURIComponent(receipt.json)}`}
+      download={`${receipt.id}.json`}
+    >
+      {labels.downloadButton}
+    </a>
+  );
 
   return (
-    <dialog ref={dialogRef} class="receipt" aria-labelledby="receipt-title" onClose={onClose}>
-      <h2 id="receipt-title">{paymentsView.receipt}</h2>
+    <ModalDialog title={paymentsView.receipt} class="receipt" actions={downloadLink} onClose={onClose}>
       <dl>
         {rows.map(([label, value]) => (
           <div key={label}>
@@ -41,18 +46,6 @@ export function ReceiptDialog({ attempt, receipt, onClose }: ReceiptDialogProps)
       <p class={receipt.isValid ? 'is-good' : 'is-bad'}>
         {receipt.isValid ? `✓ ${labels.validNote}` : paymentsView.invalidReceipt}
       </p>
-      <div class="button-row">
-        <a
-          class="button"
-          href={`data:application/json,${encodeURIComponent(receipt.json)}`}
-          download={`${receipt.id}.json`}
-        >
-          {labels.downloadButton}
-        </a>
-        <button type="button" class="button is-quiet" onClick={() => dialogRef.current?.close()}>
-          {texts.closeButton}
-        </button>
-      </div>
-    </dialog>
+    </ModalDialog>
   );
 }
