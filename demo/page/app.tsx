@@ -44,6 +44,7 @@ const TAB_BY_TOUR_STEP: Partial<Record<TourStepName, Tab>> = {
   cutHttp: 'lattice',
   destroy: 'drill',
   takeOver: 'drill',
+  destroyCutOff: 'drill',
   audit: 'drill',
 };
 

@@ -3,17 +3,20 @@
  * healthy the cluster is. Its buttons start the guided tour, download the audit evidence, and switch the language and
  * the theme.
  */
-import type { RoomView } from '../room/model.ts';
+import { useState } from 'preact/hooks';
+import type { EvidencePackView, RoomView } from '../room/model.ts';
 import { groupNodesByState } from '../room/groups.ts';
 import { listStalledSites } from '../room/situation.ts';
 import { isResponding } from '../cluster-view.ts';
 import type { NodeView } from '../cluster-view.ts';
 import { CommandButton } from './command-button.tsx';
+import { EvidenceDialog } from './evidence-dialog.tsx';
 import { usePage } from './page-context.ts';
 import type { Settings } from './settings.ts';
 
 export function Header({ settings }: { readonly settings: Settings }) {
   const { view, texts, isStale } = usePage();
+  const [listedPacks, setListedPacks] = useState<readonly EvidencePackView[] | null>(null);
 
   // `view` is the server's latest report of the demo's state. It is stale if the server has been silent for too long.
   const isTourRunning = view.tour?.running === true;
@@ -21,44 +24,51 @@ export function Header({ settings }: { readonly settings: Settings }) {
   const otherLanguage = settings.language === 'pt' ? 'en' : 'pt';
   const otherTheme = settings.theme === 'dark' ? 'light' : 'dark';
 
+  // Unless the page shows an audited ledger, the button runs a new audit, whose pack replaces the earlier packs.
+  const hasSeveralPacks = view.closedSession !== null && view.evidencePacks.length > 1;
+  const offerEvidence = hasSeveralPacks ? () => setListedPacks(view.evidencePacks) : downloadEvidence;
+
   return (
-    <header class={`header${hasOutage ? ' is-down' : ''}`}>
-      <h1>
-        <Logo />
-        <span class="brand">Aethel Lattice</span>
-        <span class="brand-room">{texts.pageTitle}</span>
-      </h1>
-      <StatusSummary />
-      <div class="header-tools">
-        <CommandButton
-          command={{ do: isTourRunning ? 'stop-tour' : 'tour' }}
-          class={isTourRunning ? 'button' : 'button is-primary'}
-        >
-          {isTourRunning ? texts.stopTourButton : texts.startTourButton}
-        </CommandButton>
-        <CommandButton command={{ do: 'audit' }} onSuccess={downloadEvidence}>
-          {texts.evidenceButton}
-        </CommandButton>
-        <button
-          type="button"
-          class="button is-quiet"
-          aria-label={`${otherLanguage.toUpperCase()} · ${texts.languageButton}`}
-          title={texts.languageButton}
-          onClick={() => settings.setLanguage(otherLanguage)}
-        >
-          {otherLanguage.toUpperCase()}
-        </button>
-        <button
-          type="button"
-          class="button is-quiet"
-          aria-label={texts.themeButton[settings.theme]}
-          title={texts.themeButton[settings.theme]}
-          onClick={() => settings.setTheme(otherTheme)}
-        >
-          <ThemeIcon />
-        </button>
-      </div>
-    </header>
+    <>
+      <header class={`header${hasOutage ? ' is-down' : ''}`}>
+        <h1>
+          <Logo />
+          <span class="brand">Aethel Lattice</span>
+          <span class="brand-room">{texts.pageTitle}</span>
+        </h1>
+        <StatusSummary />
+        <div class="header-tools">
+          <CommandButton
+            command={{ do: isTourRunning ? 'stop-tour' : 'tour' }}
+            class={isTourRunning ? 'button' : 'button is-primary'}
+          >
+            {isTourRunning ? texts.stopTourButton : texts.startTourButton}
+          </CommandButton>
+          <CommandButton command={{ do: 'audit' }} onSuccess={offerEvidence}>
+            {texts.evidenceButton}
+          </CommandButton>
+          <button
+            type="button"
+            class="button is-quiet"
+            aria-label={`${otherLanguage.toUpperCase()} · ${texts.languageButton}`}
+            title={texts.languageButton}
+            onClick={() => settings.setLanguage(otherLanguage)}
+          >
+            {otherLanguage.toUpperCase()}
+          </button>
+          <button
+            type="button"
+            class="button is-quiet"
+            aria-label={texts.themeButton[settings.theme]}
+            title={texts.themeButton[settings.theme]}
+            onClick={() => settings.setTheme(otherTheme)}
+          >
+            <ThemeIcon />
+          </button>
+        </div>
+      </header>
+      {listedPacks !== null && <EvidenceDialog packs={listedPacks} onClose={() => setListedPacks(null)} />}
+    </>
   );
 }
 

@@ -25,6 +25,11 @@ const AUDIT_VERDICTS: Readonly<Record<AuditVerdict, string>> = {
   fail: 'FAILED',
   inconclusive: 'inconclusive',
 };
+const SITE_LOSSES: Readonly<Record<DrillView['how'], string>> = {
+  connected: 'north destroyed while connected',
+  destroyed: 'north cut off, then destroyed',
+  isolated: 'north isolated',
+};
 
 const FAULT_TEXTS: FaultTexts = {
   allNodes: 'all nodes',
@@ -45,6 +50,13 @@ export const ENGLISH: PageTexts = {
   startTourButton: 'Start the tour',
   stopTourButton: 'Stop the tour',
   evidenceButton: 'Evidence',
+  evidenceDialog: {
+    explanation: 'Each ledger of the tour has its own signed pack to download.',
+    describePack: (ledgerNumber, { siteLoss, verdict }) => {
+      const drill = siteLoss === null ? 'no drill' : SITE_LOSSES[siteLoss];
+      return `Ledger ${ledgerNumber}: ${drill} · audit ${AUDIT_VERDICTS[verdict]}`;
+    },
+  },
   auditing: 'Auditing …',
   describePaymentStatus,
   languageButton: 'Mudar para português',
@@ -292,11 +304,6 @@ export const ENGLISH: PageTexts = {
   describeFault: formatFaultName,
   describeLogEntry,
   describeStep: {
-    steady: () => ({
-      title: 'Steady state',
-      hypothesis: 'Payers pay at both sites. Every node has a copy of every payment.',
-      conclusion: 'Both sites paid, and all nodes had the same state.',
-    }),
     cutP2p: () => ({
       title: 'P2P outage',
       hypothesis: 'P2P is cut on every node. HTTP takes over within seconds, and payments go on.',
@@ -319,42 +326,42 @@ export const ENGLISH: PageTexts = {
     }),
     split: () => ({
       title: 'Cut between the sites',
-      hypothesis: 'The country splits in two. Each side keeps paying from the money that it holds.',
-      conclusion: 'Both sides went on paying.',
-    }),
-    price: () => ({
-      title: 'The price',
-      hypothesis: 'Zeca has the money, but in the north. During the cut, the south must refuse him.',
-      conclusion: 'A solvent payer was refused. That is the price of never paying twice.',
+      hypothesis:
+        'The country splits in two. Both sides pay on, but Zeca cannot spend his northern money in the south.',
+      conclusion:
+        'Both sides paid, but a solvent payer was refused. That is the price of never paying twice.',
     }),
     twice: () => ({
       title: 'No double spending',
-      hypothesis: 'Zeca sends the same money on both sides of the cut. Only one payment settles.',
-      conclusion: 'One payment settled, and the other was refused. Both have a valid receipt.',
-    }),
-    heal: () => ({
-      title: 'Recovery',
-      hypothesis: 'The cut is healed. The nodes catch up by themselves.',
-      conclusion: 'All nodes have the same state again.',
+      hypothesis:
+        'Zeca sends the same money on both sides of the cut. Only one payment settles. Then the cut heals.',
+      conclusion:
+        'One payment settled, and one was refused. Both have a valid receipt. All nodes are in sync again.',
     }),
     destroy: () => ({
       title: 'A data centre is lost',
-      hypothesis: 'The north is cut off, pays on for a moment, and is destroyed. The south goes on paying.',
+      hypothesis: 'The north is destroyed while it is connected. The south goes on paying.',
       conclusion: 'The south pays. The money of the north is frozen until a person decides.',
     }),
     takeOver: () => ({
-      title: 'Takeover',
+      title: 'Takeover without loss',
       hypothesis:
-        'One command of the operator restarts the north on the remaining nodes, and payments resume.',
+        'One command of the operator restarts the north. An audit then shows that no settled payment is lost.',
+      conclusion: 'The north paid again, and the audit found every settled payment. A second ledger starts.',
+    }),
+    destroyCutOff: () => ({
+      title: 'The price of a cut-off site',
+      hypothesis:
+        'Now the north pays on behind a cut before it is destroyed and taken over. Those payments are lost.',
       conclusion:
         'The north pays again. What it settled while cut off is lost, and the receipts identify it.',
     }),
     audit: () => ({
-      title: 'Audit',
+      title: 'Second audit',
       hypothesis:
-        'The books are closed. They match every response that the payers got, except for the listed losses.',
+        'The second ledger matches every response that the payers got, except for the listed losses.',
       conclusion:
-        'No overdraft, nothing paid twice, and every lost payment is listed. Evidence has the proof.',
+        'This ledger has no overdraft or double payment, and lists every loss. Evidence has both packs.',
     }),
   },
   stepStates: {
@@ -375,6 +382,8 @@ export const ENGLISH: PageTexts = {
         return `longest pause ${formatter.formatDuration(detail.ms)}`;
       case 'takeover':
         return describeTakeover(detail.result, formatter);
+      case 'lost-payment':
+        return 'a settled payment was lost';
       case 'stalled':
         return 'payments no longer settle';
       case 'violation':

@@ -26,6 +26,11 @@ const AUDIT_VERDICTS: Readonly<Record<AuditVerdict, string>> = {
   fail: 'REPROVADA',
   inconclusive: 'inconclusiva',
 };
+const SITE_LOSSES: Readonly<Record<DrillView['how'], string>> = {
+  connected: 'Norte destruído ainda conectado',
+  destroyed: 'Norte isolado e depois destruído',
+  isolated: 'Norte isolado',
+};
 
 const FAULT_TEXTS: FaultTexts = {
   allNodes: 'todos os nós',
@@ -46,6 +51,13 @@ export const PORTUGUESE: PageTexts = {
   startTourButton: 'Iniciar o roteiro',
   stopTourButton: 'Parar o roteiro',
   evidenceButton: 'Evidências',
+  evidenceDialog: {
+    explanation: 'Cada livro-razão do roteiro tem seu próprio pacote assinado para baixar.',
+    describePack: (ledgerNumber, { siteLoss, verdict }) => {
+      const drill = siteLoss === null ? 'sem simulado' : SITE_LOSSES[siteLoss];
+      return `Livro ${ledgerNumber}: ${drill} · auditoria ${AUDIT_VERDICTS[verdict]}`;
+    },
+  },
   auditing: 'Auditando …',
   describePaymentStatus,
   languageButton: 'Switch to English',
@@ -296,11 +308,6 @@ export const PORTUGUESE: PageTexts = {
   describeFault: formatFaultName,
   describeLogEntry,
   describeStep: {
-    steady: () => ({
-      title: 'Operação normal',
-      hypothesis: 'Há pagamentos nos dois sites. Cada nó tem uma cópia de cada pagamento.',
-      conclusion: 'Os dois sites liquidaram, e todos os nós tinham os mesmos dados.',
-    }),
     cutP2p: () => ({
       title: 'Queda do P2P',
       hypothesis: 'O P2P é cortado em todos os nós. O HTTP assume em segundos, e os pagamentos seguem.',
@@ -323,40 +330,41 @@ export const PORTUGUESE: PageTexts = {
     }),
     split: () => ({
       title: 'Corte entre os sites',
-      hypothesis: 'O país se divide em dois. Cada lado continua liquidando com o dinheiro que detém.',
-      conclusion: 'Os dois lados seguiram liquidando.',
-    }),
-    price: () => ({
-      title: 'O preço',
-      hypothesis: 'Zeca tem o dinheiro, mas no Norte. Durante o corte, o Sul precisa recusar o pagamento.',
-      conclusion: 'Um pagamento foi recusado, embora houvesse saldo. É o preço de nunca pagar duas vezes.',
+      hypothesis:
+        'O país se divide. Os dois lados liquidam, mas Zeca não pode gastar no Sul o que tem no Norte.',
+      conclusion:
+        'Ambos liquidaram, mas um pagador com saldo foi recusado. É o preço de nunca pagar duas vezes.',
     }),
     twice: () => ({
       title: 'Sem gasto duplo',
-      hypothesis: 'Zeca tenta gastar o mesmo dinheiro nos dois lados do corte. Só um pagamento é liquidado.',
-      conclusion: 'Um pagamento foi liquidado, e o outro, recusado. Ambos têm comprovante válido.',
-    }),
-    heal: () => ({
-      title: 'Recuperação',
-      hypothesis: 'O corte é desfeito. Os nós se atualizam sozinhos.',
-      conclusion: 'Todos os nós têm de novo os mesmos dados.',
+      hypothesis:
+        'Zeca envia o mesmo dinheiro nos dois lados. Só um pagamento é liquidado, e o corte é desfeito.',
+      conclusion:
+        'Um foi liquidado, e o outro, recusado, com comprovantes válidos. Os nós voltaram à sincronia.',
     }),
     destroy: () => ({
       title: 'Perda de um data center',
-      hypothesis: 'O Norte é isolado, ainda liquida por um instante e é destruído. O Sul segue liquidando.',
+      hypothesis: 'O Norte é destruído enquanto está conectado. O Sul segue liquidando.',
       conclusion: 'O Sul segue no ar. O dinheiro do Norte fica indisponível até que uma pessoa decida.',
     }),
     takeOver: () => ({
-      title: 'Contingência',
-      hypothesis: 'Um comando do operador reativa o Norte nos nós restantes, e os pagamentos voltam.',
+      title: 'Contingência sem perda',
+      hypothesis:
+        'Um comando do operador reativa o Norte. A auditoria mostra que nada do que foi liquidado se perde.',
+      conclusion:
+        'O Norte voltou, e a auditoria achou todos os pagamentos liquidados. Começa um segundo livro.',
+    }),
+    destroyCutOff: () => ({
+      title: 'O preço do isolamento',
+      hypothesis:
+        'Agora o Norte liquida isolado antes de ser destruído e reativado. Esses pagamentos se perdem.',
       conclusion: 'O Norte voltou. O que ele liquidou isolado se perdeu, e os comprovantes mostram o quê.',
     }),
     audit: () => ({
-      title: 'Auditoria',
-      hypothesis:
-        'Os livros são fechados. Eles batem com cada resposta dada aos pagadores, exceto as perdas listadas.',
+      title: 'Segunda auditoria',
+      hypothesis: 'O segundo livro bate com cada resposta dada aos pagadores, exceto as perdas listadas.',
       conclusion:
-        'Sem saldo negativo nem duplicidade, e toda perda está listada. A prova está em Evidências.',
+        'Sem saldo negativo nem duplicidade, e toda perda está listada. Há dois pacotes em Evidências.',
     }),
   },
   stepStates: {
@@ -377,6 +385,8 @@ export const PORTUGUESE: PageTexts = {
         return `maior pausa ${formatter.formatDuration(detail.ms)}`;
       case 'takeover':
         return describeTakeover(detail.result, formatter);
+      case 'lost-payment':
+        return 'um pagamento liquidado se perdeu';
       case 'stalled':
         return 'os pagamentos deixaram de ser liquidados';
       case 'violation':

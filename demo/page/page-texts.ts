@@ -10,6 +10,7 @@ import type { Command } from '../room/commands.ts';
 import type {
   PaymentAttempt,
   CutLung,
+  EvidencePackView,
   FaultRequest,
   LogEntry,
   StepDetail,
@@ -29,6 +30,11 @@ export interface PageTexts {
   readonly startTourButton: string;
   readonly stopTourButton: string;
   readonly evidenceButton: string;
+  /** The list of a tour's evidence packs. */
+  readonly evidenceDialog: {
+    readonly explanation: string;
+    readonly describePack: (ledgerNumber: number, pack: EvidencePackView) => string;
+  };
   readonly auditing: string;
   /** Summarises whether the sites settle payments, given the names of the sites that do not. */
   readonly describePaymentStatus: (stalledSites: readonly string[]) => string;

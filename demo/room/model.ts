@@ -47,12 +47,22 @@ export interface RoomView {
    * them meanwhile, because the faultless figures of a new ledger would seem to deny what visitors have seen.
    */
   readonly closedSession: SessionFigures | null;
+  /** The evidence pack of the latest audit. If that audit was part of a tour, the tour's earlier packs precede it. */
+  readonly evidencePacks: readonly EvidencePackView[];
   /** The latest conflict that a visitor has created, or null if there has been none. */
   readonly conflict: ConflictView | null;
 }
 
 /** All figures that the page shows about one ledger. */
 export type SessionFigures = Pick<RoomView, 'books' | 'traffic' | 'drill'>;
+
+/** The signed archive with the history and the results of one session. */
+export interface EvidencePackView {
+  readonly fileName: string;
+  readonly verdict: AuditVerdict;
+  /** How the session's ledger has lost a site, or null if it had no drill. */
+  readonly siteLoss: DrillView['how'] | null;
+}
 
 /** The payments of one second. */
 export interface TrafficSecond {
@@ -166,17 +176,15 @@ export interface LogLine {
 
 /** The steps of the tour, in order. demo/server/tour.ts implements and explains each step. */
 export const TOUR_STEPS = [
-  'steady',
   'cutP2p',
   'cutHttp',
   'kill',
   'killLedger',
   'split',
-  'price',
   'twice',
-  'heal',
   'destroy',
   'takeOver',
+  'destroyCutOff',
   'audit',
 ] as const;
 export type TourStepName = (typeof TOUR_STEPS)[number];
@@ -203,6 +211,8 @@ export type StepDetail =
   | { readonly type: 'pause'; readonly ms: number }
   /** The operator has taken over the lost site. */
   | { readonly type: 'takeover'; readonly result: TakeoverResult }
+  /** The takeover of a site that was connected until its destruction has lost a settled payment. */
+  | { readonly type: 'lost-payment' }
   /** A site has stopped settling payments. */
   | { readonly type: 'stalled' }
   /** A checker has found a violation. */
@@ -444,7 +454,12 @@ type RoomChange =
   /** A new ledger is about to start. */
   | { readonly type: 'session-opening' }
   /** The session's audit has ended. `losses` lists the payments that its takeover has lost, if it had one. */
-  | { readonly type: 'session-audited'; readonly verdict: AuditVerdict; readonly losses: LossesView }
+  | {
+      readonly type: 'session-audited';
+      readonly verdict: AuditVerdict;
+      readonly losses: LossesView;
+      readonly packFileName: string;
+    }
   | { readonly type: 'conflict'; readonly conflict: ConflictView }
   /** Adds a line to the event log. */
   | { readonly type: 'fact'; readonly fact: LogEntry };

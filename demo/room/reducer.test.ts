@@ -3,7 +3,7 @@ import type { LatticeEvent } from '../../node/protocol/events.ts';
 import type { StatusSnapshot } from '../cluster-view.ts';
 import { groupNodesByState } from './groups.ts';
 import { computePairLinks } from './links.ts';
-import type { LedgerView, FaultView, RoomEvent, RoomView } from './model.ts';
+import type { LedgerView, FaultView, RoomEvent, RoomView, StepState } from './model.ts';
 import {
   createEmptyRoomView,
   getShownFigures,
@@ -124,7 +124,7 @@ describe('the control room', () => {
       { type: 'books', at: 1, books: createBooks('old', false) },
       { type: 'zeca', at: 2, zeca: { kind: 'far', amount: 1, attempts: [], isOver: true } },
       { type: 'books', at: 3, books: createBooks('old', true) },
-      { type: 'session-audited', at: 3, verdict: 'pass', losses: NO_LOSSES },
+      { type: 'session-audited', at: 3, verdict: 'pass', losses: NO_LOSSES, packFileName: 'a' },
       { type: 'tour', at: 4, tour },
       { type: 'books', at: 5, books: createBooks('new', false) },
     ]);
@@ -134,10 +134,39 @@ describe('the control room', () => {
     expect(afterFault).toMatchObject({ closedSession: null, tour: null, zeca: null });
   });
 
+  it('offers the packs of both ledgers of a tour, and no pack of another audit beside them', () => {
+    const listPacks = (events: readonly RoomEvent[]) =>
+      after(0, events).evidencePacks.map(({ fileName }) => fileName);
+    const tourEvents = [
+      audit('earlier'),
+      tourAt('running'),
+      audit('first'),
+      { type: 'begun', at: 0, fault: fault(1) } as const,
+      audit('second'),
+      tourAt('pass', { isRunning: false }),
+    ];
+
+    expect(listPacks(tourEvents)).toEqual(['first', 'second']);
+    expect(listPacks([...tourEvents, audit('later')])).toEqual(['later']);
+  });
+
+  it("shows the tour's first ledger beside its verdict, and the second ledger beside the next step", () => {
+    const books = { sites: [], isClosed: false } as unknown as LedgerView;
+    const verdict = after(0, [
+      tourAt('running'),
+      audit('first'),
+      { type: 'books', at: 0, books },
+      tourAt('pass'),
+    ]);
+
+    expect(verdict.closedSession).not.toBeNull();
+    expect(reduceRoom(verdict, tourAt('announced')).closedSession).toBeNull();
+  });
+
   it('never mixes the payments of two ledgers in the chart', () => {
     const audited = after(0, [
       write(1000),
-      { type: 'session-audited', at: 2000, verdict: 'pass', losses: NO_LOSSES },
+      { type: 'session-audited', at: 2000, verdict: 'pass', losses: NO_LOSSES, packFileName: 'a' },
       { type: 'session-opening', at: 2000 },
       write(3000),
     ]);
@@ -157,7 +186,7 @@ describe('the control room', () => {
       { type: 'books', at: 1, books: createBooks(false) },
       { type: 'drill', at: 2, drill: { site: 'north', how: 'destroyed', stage: 'taken-over', result } },
       { type: 'books', at: 3, books: createBooks(true) },
-      { type: 'session-audited', at: 4, verdict: 'pass', losses },
+      { type: 'session-audited', at: 4, verdict: 'pass', losses, packFileName: 'a' },
     ]);
 
     expect(room.closedSession?.drill?.result).toEqual({ ...times, ...losses });
@@ -275,4 +304,13 @@ function write(at: number): RoomEvent {
 function fault(id: number): FaultView {
   const request = { kind: 'cut', nodes: ['n1'], everywhere: false, lung: 'p2p' } as const;
   return { id, request, from: 1000, until: null, proven: null, dropped: 0 };
+}
+
+function audit(packFileName: string): RoomEvent {
+  return { type: 'session-audited', at: 0, verdict: 'pass', losses: NO_LOSSES, packFileName };
+}
+
+function tourAt(state: StepState, { isRunning = true } = {}): RoomEvent {
+  const steps = [{ name: 'takeOver', state, node: null, detail: null }] as const;
+  return { type: 'tour', at: 0, tour: { running: isRunning, steps } };
 }

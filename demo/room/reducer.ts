@@ -15,6 +15,7 @@ import type {
   SessionFigures,
   RoomEvent,
   RoomView,
+  TourView,
   TrafficSecond,
 } from './model.ts';
 
@@ -50,6 +51,7 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
     // The drill in which the ledger loses a site.
     drill: null,
     closedSession: null,
+    evidencePacks: [],
     // The latest write conflict that a visitor has created.
     conflict: null,
   };
@@ -70,10 +72,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return markFaultHealed(room, event.id, event.at);
     case 'runningCommands':
       return { ...room, runningCommands: event.runningCommands };
-    case 'tour': {
-      const isStart = event.tour.running && room.tour?.running !== true;
-      return { ...(isStart ? clearOldResults(room) : room), tour: event.tour };
-    }
+    case 'tour':
+      return updateTour(room, event.tour);
     case 'books':
       return updateLedger(room, event.books, event.at);
     case 'drill':
@@ -147,9 +147,19 @@ function clearOldResults(room: RoomView): RoomView {
   return { ...room, tour, zeca, closedSession: null };
 }
 
+/** Stores the progress of the tour. A step on a new ledger does not appear beside the figures of the audited ledger. */
+function updateTour(room: RoomView, tour: TourView): RoomView {
+  const isStart = tour.running && room.tour?.running !== true;
+  if (isStart) return { ...clearOldResults(room), evidencePacks: [], tour };
+
+  const hasOpenStep = tour.steps.some(({ state }) => state === 'announced' || state === 'running');
+  const isLedgerOpen = room.books?.isClosed === false;
+  return { ...(hasOpenStep && isLedgerOpen ? clearOldResults(room) : room), tour };
+}
+
 /**
- * Keeps the final figures of the audited session. The audit's list of lost payments replaces the takeover's first list,
- * so that the page agrees with the evidence pack.
+ * Keeps the final figures and the evidence pack of the audited session. The audit's list of lost payments replaces the
+ * takeover's first list, so that the page agrees with the pack.
  */
 function recordAudit(
   room: RoomView,
@@ -158,7 +168,15 @@ function recordAudit(
   const { books, traffic, drill } = room;
   const finalDrill = drill?.result ? { ...drill, result: { ...drill.result, ...event.losses } } : drill;
 
-  const updatedRoom = { ...clearOldResults(room), closedSession: { books, traffic, drill: finalDrill } };
+  // A tour uses two ledgers, and its proof consists of the packs of both.
+  const earlierPacks = room.tour?.running === true ? room.evidencePacks : [];
+  const pack = { fileName: event.packFileName, verdict: event.verdict, siteLoss: drill?.how ?? null };
+
+  const updatedRoom = {
+    ...clearOldResults(room),
+    closedSession: { books, traffic, drill: finalDrill },
+    evidencePacks: [...earlierPacks, pack],
+  };
   return addLogLine(updatedRoom, event.at, { type: 'audited', verdict: event.verdict });
 }
 

@@ -10,6 +10,7 @@ import type { RoomEvent, TourStep } from '../room/model.ts';
 import { Room } from './room.ts';
 import type { RoomDependencies } from './room.ts';
 import { TERMINAL_TEXTS } from './terminal-texts.ts';
+import { TOUR_LEDGER_COUNT } from './tour.ts';
 import type { TourPace } from './tour.ts';
 
 export interface TourOutput {
@@ -53,8 +54,8 @@ export async function runHeadlessTour(
     if (!event.tour.running) tourEndController.abort();
   };
 
-  // The `Room` is the demo's backend, which runs the cluster and the tour. A session is one run of a cluster.
-  const room = new Room(dependencies, handleEvent, { pace: HEADLESS_PACE, maxSessions: 1 });
+  // The `Room` is the demo's backend, which runs the cluster and the tour. A session is the life of one ledger.
+  const room = new Room(dependencies, handleEvent, { pace: HEADLESS_PACE, maxSessions: TOUR_LEDGER_COUNT });
   const roomStopped = room.run(AbortSignal.any([tourEndController.signal, signal]));
   const tourStarted = room.firstSessionReady.then(() => room.execute({ do: 'tour' }));
   // The race throws if the tour cannot be started. It includes `roomStopped` because the room may fail or be stopped

@@ -1,8 +1,9 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import type { LedgerView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
+import type { DrillView, LedgerView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
 import { TOUR_STEPS } from '../room/model.ts';
-import { createEmptyRoomView, listActiveFaults } from '../room/reducer.ts';
+import { createEmptyRoomView, listActiveFaults, reduceRoom } from '../room/reducer.ts';
+import { createClusterEvents } from '../test/staged-room.ts';
 import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
@@ -157,7 +158,8 @@ describe('a session that closes by itself', () => {
     await running;
 
     expect(verdicts).toEqual([]);
-    expect(room.evidencePackPath).toBe(expectedPack);
+    expect(room.evidencePackPaths.at(-1)).toBe(expectedPack);
+    expect(room.view.evidencePacks).toMatchObject([{ fileName: expectedPack }]);
     expect(room.view.closedSession === closedSession).toBe(expectedPack === 'pack-1');
   });
 });
@@ -184,20 +186,98 @@ describe('the tour', () => {
     const parts = standIns();
     const { drillCalls, stop, play } = tourOn(parts, { takeOver: () => stop.abort() });
     await play();
-    expect(drillCalls).toEqual(['loseSite']);
+    expect(drillCalls).toEqual(['1: lose connected']);
     expect(parts.faults.activeFaults).toMatchObject([{ request: { kind: 'kill' } }]);
+  });
+
+  it('loses a connected site on one ledger and a cut-off site on the next, and audits both', async () => {
+    const { drillCalls, step, play } = tourOn(standIns(), {});
+    await play();
+
+    expect(drillCalls).toEqual([
+      '1: lose connected',
+      '1: take over',
+      '1: audit',
+      '2: lose destroyed',
+      '2: take over',
+      '2: audit',
+    ]);
+    expect(step('twice')?.state).toBe('pass');
+    expect(step('takeOver')).toMatchObject({ state: 'pass', detail: { result: { lostCount: 0 } } });
+    expect(step('destroyCutOff')).toMatchObject({ state: 'pass', detail: { result: { lostCount: 12 } } });
+  });
+
+  it.each([
+    ['takeover', { atTakeover: 1, atAudit: 0 }],
+    ['audit', { atTakeover: 0, atAudit: 1 }],
+  ])('refutes the connected drill if the %s lists a lost payment', async (_, lostCounts) => {
+    const { ledgers, step, play } = tourOn(standIns(), {});
+    ledgers[0].lostCounts = lostCounts;
+    await play();
+
+    expect(step('takeOver')).toMatchObject({ state: 'fail', detail: { type: 'lost-payment' } });
+    expect(step('destroyCutOff')?.state).toBe('pass');
+  });
+
+  it.each(['fail', 'inconclusive'])(
+    'gives the connected drill the verdict %s of its audit',
+    async (verdict) => {
+      const { ledgers, step, play } = tourOn(standIns(), {});
+      ledgers[0].verdict = verdict;
+      await play();
+      expect(step('takeOver')?.state).toBe(verdict);
+    },
+  );
+
+  it('does not confirm the price of a cut-off site if no payment was lost', async () => {
+    const { ledgers, step, play } = tourOn(standIns(), {});
+    ledgers[1].lostCounts = { atTakeover: 0, atAudit: 0 };
+    await play();
+    expect(step('destroyCutOff')?.state).toBe('inconclusive');
+  });
+
+  it('leaves the takeover to a person when it is stopped during the loss of the cut-off site', async () => {
+    const { ledgers, drillCalls, stop, play } = tourOn(standIns(), {});
+    ledgers[1].onSiteLost = () => stop.abort();
+    await play();
+    expect(drillCalls.at(-1)).toBe('2: lose destroyed');
+  });
+
+  it('refutes the cut between the sites if the far site does not refuse the payer', async () => {
+    const { spending, step, play } = tourOn(standIns(), {});
+    spending.far = ['settled'];
+    await play();
+    expect(step('split')?.state).toBe('fail');
+  });
+
+  it('refutes a double payment, and heals the cut before the connected drill all the same', async () => {
+    const parts = standIns();
+    let faultsBeforeDrill: unknown;
+    const { spending, step, play } = tourOn(parts, {
+      destroy: () => {
+        faultsBeforeDrill = parts.faults.activeFaults;
+      },
+    });
+    spending.twice = ['settled', 'settled'];
+    await play();
+
+    expect(step('twice')?.state).toBe('fail');
+    expect(faultsBeforeDrill).toEqual([]);
   });
 
   it('shows that it has ended when a fault cannot be lifted', async () => {
     const parts = standIns();
-    const { events, play } = tourOn(parts, { kill: () => parts.stuck.add('kill') });
+    const { events, stop, play } = tourOn(parts, {
+      kill: () => parts.stuck.add('kill'),
+      killLedger: () => stop.abort(),
+    });
     await expect(play()).rejects.toThrow('kill is stuck');
     expect(events.at(-1)).toMatchObject({ tour: { running: false } });
   });
 
   it('refutes every step after a checker has seen a violation', async () => {
     const { step, check, play } = tourOn(standIns(), {
-      heal: () => {
+      twice: () => {
         check.verdict = 'fail';
         return check.verdict;
       },
@@ -307,15 +387,28 @@ function standIns() {
   };
 }
 
-/** A tour that never waits. Every audit finds nothing wrong. */
+/** What happens in the drill and the audit of one of the tour's ledgers. */
+interface LedgerScript {
+  lostCounts: { readonly atTakeover: number; readonly atAudit: number };
+  verdict: string;
+  onSiteLost?: () => void;
+}
+
+/** A tour that never waits. Unless a test changes `ledgers` or `spending`, its drills and audits go as announced. */
 function tourOn(
   { faults, events }: ReturnType<typeof standIns>,
   whenAnnounced: Partial<Record<TourStepName, () => unknown>>,
   transfersPerLook = 1,
 ) {
   const stop = new AbortController();
-  const books = { sites: [{ name: 'north', nodes: ['node1'], processes: [] }] } as unknown as LedgerView;
-  let view: RoomView = { ...createEmptyRoomView(0, 'processes'), books };
+  const createBooks = (isPaying: boolean): LedgerView => {
+    const north = { name: 'north', nodes: ['node1'], processes: [], isPaying };
+    const south = { name: 'south', nodes: ['node2'], processes: [], isPaying: true };
+    return { sites: [north, south], isClosed: false } as unknown as LedgerView;
+  };
+  const clusterEvents = createClusterEvents(['node1', 'node2', 'node3'], 'a'.repeat(64));
+  const healthyRoom = clusterEvents.reduce(reduceRoom, createEmptyRoomView(0, 'processes'));
+  let view: RoomView = { ...healthyRoom, books: createBooks(true) };
   let settled = 0;
   const applyEvent = (event: RoomEvent): void => {
     events.push(event);
@@ -325,8 +418,16 @@ function tourOn(
   };
   const check = { verdict: 'unknown' };
   const drillCalls: string[] = [];
-  const modules = {
-    ledgerMonitor: {
+  const spending = { far: ['funds-unreachable'], twice: ['settled', 'funds-unreachable'] };
+  const ledgers: [LedgerScript, LedgerScript] = [
+    { lostCounts: { atTakeover: 0, atAudit: 0 }, verdict: 'pass' },
+    { lostCounts: { atTakeover: 12, atAudit: 12 }, verdict: 'pass' },
+  ];
+  let ledgerNumber = 1;
+  const getScript = (): LedgerScript => ledgers[ledgerNumber - 1] ?? ledgers[1];
+
+  const createLedger = (number: number) => ({
+    monitor: {
       runCheckers: () => [check],
       startPauseMeasurement: () => () => 0,
       getSettledCount: () => {
@@ -334,19 +435,43 @@ function tourOn(
         return settled;
       },
     },
-    payer: { spend: () => undefined },
-    drill: {
-      loseSite: async () => {
-        drillCalls.push('loseSite');
-        view = { ...view, drill: { site: 'north', how: 'destroyed', stage: 'lost', result: null } };
-        await faults.inject({ kind: 'kill', node: 'node1' });
+    payer: {
+      spend: (kind: keyof typeof spending) => {
+        const attempts = spending[kind].map((outcome) => ({ outcome, receipt: { isValid: true } }));
+        view = { ...view, zeca: { attempts, isOver: true } as unknown as RoomView['zeca'] };
       },
-      takeOver: async () => drillCalls.push('takeOver'),
     },
+    drill: {
+      loseSite: async (how: DrillView['how']) => {
+        drillCalls.push(`${number}: lose ${how}`);
+        view = {
+          ...view,
+          books: createBooks(false),
+          drill: { site: 'north', how, stage: 'lost', result: null },
+        };
+        await faults.inject({ kind: 'kill', node: 'node1' });
+        getScript().onSiteLost?.();
+      },
+      takeOver: async () => {
+        drillCalls.push(`${number}: take over`);
+        return { lostCount: getScript().lostCounts.atTakeover };
+      },
+    },
+  });
+  const modules = {
+    getLedger: () => createLedger(ledgerNumber),
     getActiveProcessName: () => 'north-1',
     runAudit: async () => {
-      view = { ...view, drill: null };
-      return { results: { verdict: 'pass' } };
+      drillCalls.push(`${ledgerNumber}: audit`);
+      await faults.healAll();
+
+      const { lostCounts, verdict } = getScript();
+      const closedSession = {
+        drill: { result: { lostCount: lostCounts.atAudit } },
+      } as RoomView['closedSession'];
+      view = { ...view, books: createBooks(true), drill: null, closedSession };
+      ledgerNumber += 1;
+      return { results: { verdict, reasons: [] } };
     },
     faults,
     getView: () => view,
@@ -358,5 +483,5 @@ function tourOn(
     stop.signal,
   );
   const step = (name: TourStepName) => view.tour?.steps.find((one) => one.name === name);
-  return { events, stop, step, check, drillCalls, play: () => tour.run() };
+  return { events, stop, step, check, drillCalls, ledgers, spending, play: () => tour.run() };
 }

@@ -55,8 +55,6 @@ describe('the control room on real nodes', () => {
       await expect(room.execute({ do: 'tour' })).rejects.toThrow(RoomRefusal);
       await seen(() => room.view.tour?.running === false, 3 * BUDGET_MS);
       expect(room.view.tour?.steps).toMatchObject(TOUR_STEPS.map((name) => ({ name, state: 'pass' })));
-      const { runs } = await verifyPack(room.evidencePackPath ?? '', null, LATTICE);
-      expect(runs.map(({ results }) => results.verdict)).toEqual(['pass']);
       await seen(() => room.view.books?.isClosed === false);
       expect(listActiveFaults(room.view)).toEqual([]);
       expect(cluster.nodes.every(({ state }) => state === 'running')).toBe(true);
@@ -64,10 +62,20 @@ describe('the control room on real nodes', () => {
     4 * BUDGET_MS,
   );
 
+  it('leaves a pack of the connected drill without a loss, and one of the cut-off drill with losses', async () => {
+    expect(room.view.evidencePacks).toMatchObject([{ siteLoss: 'connected' }, { siteLoss: 'destroyed' }]);
+
+    const packs = await Promise.all(room.evidencePackPaths.map((pack) => verifyPack(pack, null, LATTICE)));
+    const runs = packs.flatMap((pack) => pack.runs);
+    const takeovers = runs.map(({ checks }) => checks.find(({ checker }) => checker === 'takeover')?.detail);
+    expect(runs.map(({ results }) => results.verdict)).toEqual(['pass', 'pass']);
+    expect(takeovers).toEqual([expect.stringMatching(/lost: 0$/), expect.stringMatching(/lost: [1-9]\d*$/)]);
+  });
+
   it('counts the same settled payments in the caption, in the chart and in the pack', () => {
     const settledCount = room.view.closedSession?.books?.measures?.settledCount;
     const meter = new PaymentMeter();
-    const history = execFileSync('tar', ['-xzOf', room.evidencePackPath ?? '', 'history.jsonl'], {
+    const history = execFileSync('tar', ['-xzOf', room.evidencePackPaths.at(-1) ?? '', 'history.jsonl'], {
       encoding: 'utf8',
       maxBuffer: Infinity,
     });
@@ -78,17 +86,17 @@ describe('the control room on real nodes', () => {
   });
 
   it(
-    "keeps the tour's figures and pack when the next, unused session closes by itself",
+    "keeps the tour's figures and packs when the next, unused session closes by itself",
     async () => {
-      const { evidencePackPath } = room;
-      const { closedSession, tour } = room.view;
+      const evidencePackPaths = [...room.evidencePackPaths];
+      const { closedSession, tour, evidencePacks } = room.view;
       Object.assign(sessions.current ?? {}, { openedAt: -Infinity });
       await seen(() => room.view.log.some(({ fact }) => fact.type === 'renewed'));
       await seen(() => room.view.books?.isClosed === false);
       await room.execute({ do: 'audit' });
 
-      expect(room.evidencePackPath).toBe(evidencePackPath);
-      expect(room.view).toMatchObject({ closedSession, tour });
+      expect(room.evidencePackPaths).toEqual(evidencePackPaths);
+      expect(room.view).toMatchObject({ closedSession, tour, evidencePacks });
     },
     3 * BUDGET_MS,
   );
@@ -181,7 +189,7 @@ describe('the control room on real nodes', () => {
       expect(room.view.books?.sites.map(({ isPaying }) => isPaying)).toEqual([false, true]);
       expect(room.view.books?.sites[0]?.longestPauseMs).toBeGreaterThan(2_000);
       await room.execute({ do: 'audit' });
-      const { runs } = await verifyPack(room.evidencePackPath ?? '', null, LATTICE);
+      const { runs } = await verifyPack(room.evidencePackPaths.at(-1) ?? '', null, LATTICE);
       expect(runs.flatMap(({ checks }) => checks.filter(({ verdict }) => verdict === 'fail'))).toEqual([]);
       expect(listActiveFaults(room.view)).toEqual([]);
     },

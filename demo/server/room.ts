@@ -14,6 +14,7 @@
  * - The demo's payer, whom visitors control, is called Zeca. The state of the ledger is called the books.
  */
 import assert from 'node:assert/strict';
+import path from 'node:path';
 import { type RunContext } from 'aethel-chaos/plugin';
 import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
@@ -119,13 +120,13 @@ export class Room implements RoomHandlers {
   readonly #publish: (event: RoomEvent) => void;
   /** The last published status of each node as JSON, so that an unchanged status is not published again. */
   readonly #lastStatusByNode = new Map<string, string>();
+  readonly #evidencePackPaths: string[] = [];
   readonly #firstSessionOpened = Promise.withResolvers<void>();
   #view: RoomView;
   /** The objects that belong to the latest session's ledger, or null until the first session has opened. */
   #ledger: SessionLedger | null = null;
   /** Whether anybody has injected a fault into the session, used its payer, or asked for its audit. */
   #isSessionUsed = false;
-  #evidencePackPath: string | null = null;
   #runningTour: RunningTour | null = null;
   /** Numbers the keys on which conflicts are created, so that each attempt uses a new key. */
   #lastConflictNumber = 0;
@@ -154,9 +155,9 @@ export class Room implements RoomHandlers {
     return this.#firstSessionOpened.promise;
   }
 
-  /** The path of the evidence pack of the last audit that the page has shown, or null before the first. */
-  get evidencePackPath(): string | null {
-    return this.#evidencePackPath;
+  /** The paths of the evidence packs of all audits that the page has shown, oldest first. */
+  get evidencePackPaths(): readonly string[] {
+    return this.#evidencePackPaths;
   }
 
   get view(): RoomView {
@@ -347,9 +348,15 @@ export class Room implements RoomHandlers {
 
     const { monitor, drill } = this.#ledger ?? assert.fail('an audited session has its books');
     const lastBooks = this.#view.books ?? assert.fail('an audited session has published its books');
-    this.#evidencePackPath = evidencePackPath;
+    this.#evidencePackPaths.push(evidencePackPath);
     this.applyEvent({ type: 'books', at: Date.now(), books: monitor.finishView(lastBooks) });
-    this.applyEvent({ type: 'session-audited', at: Date.now(), verdict, losses: drill.summarizeLosses() });
+    this.applyEvent({
+      type: 'session-audited',
+      at: Date.now(),
+      verdict,
+      losses: drill.summarizeLosses(),
+      packFileName: path.basename(evidencePackPath),
+    });
   }
 
   /** Returns the open session, or throws a `RoomRefusal` between two sessions. */
@@ -563,12 +570,9 @@ export class Room implements RoomHandlers {
   /** Heals all faults and starts the tour. Resolves once the faults are healed, while the tour goes on. */
   async #startTour(): Promise<void> {
     const { payers } = this.#requireSession();
-    const ledger = this.#requireLedger();
 
     const dependencies: TourDependencies = {
-      ledgerMonitor: ledger.monitor,
-      payer: ledger.payer,
-      drill: ledger.drill,
+      getLedger: () => this.#ledger ?? assert.fail('a tour starts in an open session'),
       faults: this.#faults,
       // Each site of the ledger has a gateway, which sends payments to one process. This returns the first site's
       // process.

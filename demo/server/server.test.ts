@@ -26,7 +26,7 @@ describe('the control room over HTTP', () => {
         if (command.do === 'settle') throw new Error('the lab is on fire');
         done.push(command);
       },
-      evidencePackPath: import.meta.filename,
+      evidencePackPaths: [`${import.meta.dirname}/server.ts`, import.meta.filename],
     };
     server = await listenOnFirstFreePort(
       createRoomApp({ pageFiles: PAGE, feed, handlers }, { token: TOKEN, allowedHosts: ['room.example'] }),
@@ -135,6 +135,14 @@ describe('the control room over HTTP', () => {
     expect(answer.body).toContain('hands the evidence out');
   });
 
+  it('hands an earlier pack out by its name, and no other file', async () => {
+    const answer = await ask('GET', '/room/evidence/server.ts');
+    expect(answer.headers['content-disposition']).toMatch(/attachment.*server\.ts/);
+
+    for (const fileName of ['room.ts', '..%2Fbuild.ts'])
+      expect((await ask('GET', `/room/evidence/${fileName}`)).status).toBe(404);
+  });
+
   it('answers other methods with 405 and other paths with 404', async () => {
     expect((await ask('PUT', '/room/command', own())).status).toBe(405);
     expect((await ask('GET', '/room/nothing')).status).toBe(404);
@@ -192,5 +200,5 @@ interface Answer {
 
 const never = {
   execute: async (): Promise<void> => undefined,
-  evidencePackPath: null,
+  evidencePackPaths: [],
 };

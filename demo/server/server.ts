@@ -1,6 +1,6 @@
 /**
  * The HTTP server of the control room, which is the demo's web page. It serves the page's files, streams live events to
- * the page, and accepts the page's commands. It also offers a download of the results of the latest audit, in which the
+ * the page, and accepts the page's commands. It also offers downloads of the results of the audits, in which the
  * demo checks the cluster's guarantees.
  *
  * The server is meant for this machine only. Every request must pass the checks in request-guard.ts, and every command
@@ -22,8 +22,8 @@ import type { GuardOptions } from './request-guard.ts';
 export interface RoomHandlers {
   /** Executes a command. Throws a `RoomRefusal` if the command is not possible now. */
   readonly execute: (command: Command) => Promise<void>;
-  /** The path of the signed archive that holds the results of the latest audit, or null before the first audit. */
-  readonly evidencePackPath: string | null;
+  /** The paths of the signed archives that hold the results of the audits, oldest first. */
+  readonly evidencePackPaths: readonly string[];
 }
 
 interface RoomAppDependencies {
@@ -81,7 +81,9 @@ export function createRoomApp(
   app.post('/room/command', express.json({ limit: '64kb' }), (request: Request, response) =>
     handleCommand(request, response, handlers),
   );
-  app.get('/room/evidence', (_request, response) => sendEvidence(response, handlers.evidencePackPath));
+  app.get('/room/evidence{/:fileName}', (request, response) =>
+    sendEvidence(response, handlers.evidencePackPaths, request.params.fileName),
+  );
   app.get(['/', '/{*path}'], (request, response) => sendPageFile(request, response, pageFiles));
 
   app.use((_request, response) =>
@@ -175,16 +177,21 @@ async function handleCommand(request: Request, response: Response, handlers: Roo
   }
 }
 
-function sendEvidence(response: Response, archivePath: string | null): void {
-  if (archivePath === null)
-    sendProblem(
-      response,
-      404,
-      'Not found',
-      'There is no evidence to download yet, because no audit has finished. Run the tour to its end first.',
-    );
+/** Sends the pack with this file name. Without a name, it sends the latest pack. */
+function sendEvidence(response: Response, packPaths: readonly string[], fileName: string | undefined): void {
+  const packPath =
+    fileName === undefined
+      ? packPaths.at(-1)
+      : packPaths.find((candidate) => path.basename(candidate) === fileName);
+  if (packPath === undefined) {
+    const detail =
+      'No audit of this demo has produced such a pack. Press Evidence, or run the tour to its end.';
+    sendProblem(response, 404, 'Not found', detail);
+    return;
+  }
+
   // Without `dotfiles`, Express would refuse a path that has a directory whose name starts with a dot.
-  else response.download(archivePath, path.basename(archivePath), { dotfiles: 'allow' });
+  response.download(packPath, path.basename(packPath), { dotfiles: 'allow' });
 }
 
 function sendPageFile(request: Request, response: Response, files: PageFiles): void {

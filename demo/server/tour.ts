@@ -6,6 +6,9 @@
  * hypothesis does not come true in time, or if one of the ledger's checkers has found a violation. A step is
  * inconclusive if there is no evidence that its fault took effect.
  *
+ * A ledger can lose only one site, so the tour uses two ledgers. The first goes through all faults, and then loses a
+ * connected site. The second loses a site that was cut off. Each ledger ends with its own audit and evidence pack.
+ *
  * The ledger runs at two sites. A lung is one of a node's two transports, P2P or HTTP, and a node's mode is the lung
  * that currently carries its data.
  */
@@ -13,6 +16,7 @@ import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { groupNodesByState } from '../room/groups.ts';
 import { splitNodesBySite, TOUR_STEPS } from '../room/model.ts';
 import type {
+  DrillView,
   FaultRequest,
   RoomEvent,
   RoomView,
@@ -27,14 +31,19 @@ import { sleep, waitUntil } from './wait-helpers.ts';
 import type { SessionResult } from './session-runner.ts';
 import type { DemoPayer } from './demo-payer.ts';
 
-export interface TourDependencies {
-  readonly ledgerMonitor: Pick<LedgerMonitor, 'getSettledCount' | 'startPauseMeasurement' | 'runCheckers'>;
+export interface TourLedger {
+  readonly monitor: Pick<LedgerMonitor, 'getSettledCount' | 'startPauseMeasurement' | 'runCheckers'>;
   readonly payer: Pick<DemoPayer, 'isBusy' | 'spend'>;
   readonly drill: Pick<DrillController, 'loseSite' | 'takeOver'>;
+}
+
+export interface TourDependencies {
+  /** Returns the ledger that has opened last. */
+  readonly getLedger: () => TourLedger;
   readonly faults: FaultController;
-  /** Returns the name of the ledger process that currently handles the first site's payments. */
+  /** Returns the name of the ledger process that currently handles the payments of the first ledger's first site. */
   readonly getActiveProcessName: () => string;
-  /** Closes the ledger, and returns what the checkers have found in its whole history. */
+  /** Closes the ledger, and returns what the checkers have found in its whole history. A new ledger then starts. */
   readonly runAudit: () => Promise<SessionResult>;
   readonly getView: () => RoomView;
   readonly applyEvent: (event: RoomEvent) => void;
@@ -55,17 +64,23 @@ export interface TourPace {
  */
 export const PRESENTATION_PACE: TourPace = { readingTimeMs: 5000, paymentsPerStep: 50 };
 
+export const TOUR_LEDGER_COUNT = 2;
+
 /** A recovery usually takes a small fraction of this time, but the machine may be busy. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 50;
 /** The node that the `kill` step kills. It belongs to the first site. */
 const NODE_TO_KILL = 'node1';
+/** After the cut between the sites has healed, the tour waits for at most this many payments of each site. */
+const MAX_PAYMENTS_AFTER_HEAL = 10;
 
 type StepOutcome = Pick<TourStep, 'detail'> & { readonly state: 'pass' | 'fail' | 'inconclusive' };
 
+const PASSED: StepOutcome = { state: 'pass', detail: null };
 const FAILED: StepOutcome = { state: 'fail', detail: null };
 const FAILED_BY_VIOLATION: StepOutcome = { state: 'fail', detail: { type: 'violation' } };
 const FAILED_BY_STALL: StepOutcome = { state: 'fail', detail: { type: 'stalled' } };
+const FAILED_BY_LOSS: StepOutcome = { state: 'fail', detail: { type: 'lost-payment' } };
 
 export class Tour {
   readonly #dependencies: TourDependencies;
@@ -90,7 +105,7 @@ export class Tour {
    * has begun then stays as it is, because a takeover is the decision of a person.
    */
   async run(): Promise<void> {
-    const { applyEvent, ledgerMonitor, faults, getView } = this.#dependencies;
+    const { applyEvent, getLedger, faults, getView } = this.#dependencies;
     const signal = this.#signal;
     this.#publishProgress({ isRunning: true });
 
@@ -111,7 +126,8 @@ export class Tour {
         continue;
       }
 
-      const hasViolation = ledgerMonitor.runCheckers().some((result) => result.verdict === 'fail');
+      const { monitor } = getLedger();
+      const hasViolation = monitor.runCheckers().some((result) => result.verdict === 'fail');
       if (hasViolation) outcome = FAILED_BY_VIOLATION;
 
       this.#updateStep(stepName, outcome);
@@ -132,13 +148,10 @@ export class Tour {
   }
 
   async #runStep(stepName: TourStepName): Promise<StepOutcome> {
-    const { getView, getActiveProcessName, faults } = this.#dependencies;
+    const { getView, getActiveProcessName } = this.#dependencies;
     const allNodes = getView().cluster.nodes.map((node) => node.name);
 
     switch (stepName) {
-      case 'steady':
-        // Without any fault, the cluster is healthy and both sites settle payments.
-        return this.#checkSteadyState();
       case 'cutP2p': {
         const fault: FaultRequest = { kind: 'cut', nodes: allNodes, everywhere: true, lung: 'p2p' };
         return this.#checkFaultAndRecovery(fault, () => this.#areAllNodesInMode('HTTP'));
@@ -152,43 +165,64 @@ export class Tour {
       case 'killLedger':
         return this.#checkFaultAndRecovery({ kind: 'kill-ledger', process: getActiveProcessName() });
       case 'split':
-        // The partition between the sites is not healed here, because the next two steps need it.
-        return this.#checkPaymentsContinue({
-          kind: 'partition',
-          groups: splitNodesBySite(getView()),
-          lung: 'both',
-        });
-      case 'price':
-        // This step shows the price of safety. The demo's payer pays at the `far` site, which does not hold his money.
-        // That site cannot reach the money during the partition, so it refuses the payment.
-        return this.#checkSpending('far', ['funds-unreachable']);
+        return this.#checkSplit();
       case 'twice':
-        // A payer sends the same money at both sites, and only the site that holds the money settles the payment.
-        return this.#checkSpending('twice', ['settled', 'funds-unreachable']);
-      case 'heal':
-        await faults.healAll();
-        return this.#checkSteadyState();
+        return this.#checkDoubleSpending();
       case 'destroy':
-        return this.#checkSiteLoss();
+        return this.#checkSiteLoss('connected');
       case 'takeOver':
-        return this.#checkTakeover();
+        return this.#checkLosslessTakeover();
+      case 'destroyCutOff':
+        return this.#checkCutOffDrill();
       case 'audit':
         return this.#checkAudit();
     }
   }
 
-  /** Checks that the cluster becomes healthy, and that both sites then settle payments. */
-  async #checkSteadyState(): Promise<StepOutcome> {
-    const isHealthy = await this.#waitForHealthyCluster();
-    if (!isHealthy) return FAILED;
-    return this.#checkPaymentsContinue(null);
+  /**
+   * Cuts the sites apart, and checks that both go on paying. The cut stays, because the next step needs it.
+   *
+   * The step also shows the price of safety. The demo's payer pays at the `far` site, which does not hold his money.
+   * That site cannot reach the money during the cut, so it refuses the payment.
+   */
+  async #checkSplit(): Promise<StepOutcome> {
+    const groups = splitNodesBySite(this.#dependencies.getView());
+    const paymentsOutcome = await this.#checkPaymentsContinue({ kind: 'partition', groups, lung: 'both' });
+    if (paymentsOutcome.state === 'fail') return paymentsOutcome;
+
+    const refusalOutcome = await this.#checkSpending('far', ['funds-unreachable']);
+    return refusalOutcome.state === 'pass' ? paymentsOutcome : refusalOutcome;
   }
 
-  /** Checks that payments continue during a fault, and that the cluster recovers once the fault is healed. */
+  /**
+   * Checks that of two payments with the same money, only the one at the site that holds the money settles. Then heals
+   * the cut, because the next step needs a connected site.
+   */
+  async #checkDoubleSpending(): Promise<StepOutcome> {
+    const spendingOutcome = await this.#checkSpending('twice', ['settled', 'funds-unreachable']);
+    const healingOutcome = await this.#checkHealing();
+    return spendingOutcome.state === 'pass' ? healingOutcome : spendingOutcome;
+  }
+
+  /** Heals all faults, and checks that the cluster becomes healthy and that both sites then settle payments. */
+  async #checkHealing(): Promise<StepOutcome> {
+    await this.#dependencies.faults.healAll();
+    const isHealthy = await this.#waitForHealthyCluster();
+    if (!isHealthy) return FAILED;
+
+    const paymentCount = Math.min(this.#pace.paymentsPerStep, MAX_PAYMENTS_AFTER_HEAL);
+    const arePaying = await this.#waitWhileSitesPay(paymentCount);
+    return arePaying ? PASSED : FAILED_BY_STALL;
+  }
+
+  /** Checks that payments continue during a fault, and that the cluster is healthy before and after the fault. */
   async #checkFaultAndRecovery(
     request: FaultRequest,
     hasClusterReacted?: () => boolean,
   ): Promise<StepOutcome> {
+    const isHealthy = await this.#waitForHealthyCluster();
+    if (!isHealthy) return FAILED;
+
     let outcome: StepOutcome;
     try {
       outcome = await this.#checkPaymentsContinue(request, hasClusterReacted);
@@ -203,31 +237,25 @@ export class Tour {
   /**
    * Injects a fault, and checks that all sites continue to settle payments. The fault stays active afterwards.
    *
-   * @param request The fault to inject, or null to check the payments without a fault.
    * @param hasClusterReacted Must become true after the injection, before the payments are counted.
    */
   async #checkPaymentsContinue(
-    request: FaultRequest | null,
+    request: FaultRequest,
     hasClusterReacted = (): boolean => true,
   ): Promise<StepOutcome> {
-    const { ledgerMonitor, faults } = this.#dependencies;
-    const getLongestPauseMs = ledgerMonitor.startPauseMeasurement();
-    const fault = request === null ? null : await faults.inject(request);
+    const { getLedger, faults } = this.#dependencies;
+    const getLongestPauseMs = getLedger().monitor.startPauseMeasurement();
+    const fault = await faults.inject(request);
 
     const hasReactedInTime = await this.#waitFor(hasClusterReacted);
     if (!hasReactedInTime) return FAILED;
 
-    // A large cluster may settle fewer payments before the timeout than the pace requires. One more payment is then
-    // enough to show that no site has stalled.
-    const hasSettledEnough = await this.#waitForMorePayments(this.#pace.paymentsPerStep);
-    if (!hasSettledEnough) {
-      const isStillSettling = await this.#waitForMorePayments(1);
-      if (!isStillSettling) return FAILED_BY_STALL;
-    }
+    const arePaying = await this.#waitWhileSitesPay(this.#pace.paymentsPerStep);
+    if (!arePaying) return FAILED_BY_STALL;
 
     // The check that the fault took effect is retried. Nodes in P2P mode rarely use HTTP, so a cut of HTTP may have
     // nothing to block at first.
-    const isVerified = fault === null || (await this.#waitFor(() => faults.verify(fault.id)));
+    const isVerified = await this.#waitFor(() => faults.verify(fault.id));
     return {
       state: isVerified ? 'pass' : 'inconclusive',
       detail: { type: 'pause', ms: getLongestPauseMs() },
@@ -243,7 +271,8 @@ export class Tour {
     kind: SpendingView['kind'],
     expectedOutcomes: readonly string[],
   ): Promise<StepOutcome> {
-    const { payer, getView } = this.#dependencies;
+    const { getLedger, getView } = this.#dependencies;
+    const { payer } = getLedger();
     // The demo's payer is called Zeca. This field of the view shows his latest attempt to spend money.
     const getSpending = (): SpendingView | null => getView().zeca;
 
@@ -257,27 +286,65 @@ export class Tour {
       receipt?.isValid === true ? outcome : 'unproven',
     );
     const areAsExpected = outcomes?.join() === expectedOutcomes.join();
-    return areAsExpected ? { state: 'pass', detail: null } : FAILED;
+    return areAsExpected ? PASSED : FAILED;
   }
 
   /** Destroys the first site, and checks that it stops paying while the other site goes on. */
-  async #checkSiteLoss(): Promise<StepOutcome> {
-    const { drill, getView } = this.#dependencies;
-    await drill.loseSite('destroyed');
+  async #checkSiteLoss(how: Exclude<DrillView['how'], 'isolated'>): Promise<StepOutcome> {
+    const { getLedger, getView } = this.#dependencies;
+    await getLedger().drill.loseSite(how);
 
     const isFirstSiteDown = await this.#waitFor(() => getView().books?.sites[0]?.isPaying === false);
     if (!isFirstSiteDown) return FAILED;
 
     const otherSites = getView().books?.sites.slice(1);
     const haveOthersPaid = await this.#waitForMorePayments(1, otherSites);
-    return haveOthersPaid ? { state: 'pass', detail: null } : FAILED_BY_STALL;
+    return haveOthersPaid ? PASSED : FAILED_BY_STALL;
   }
 
-  /** Takes over the destroyed site, and checks that both sites then settle payments. */
-  async #checkTakeover(): Promise<StepOutcome> {
-    const result = await this.#dependencies.drill.takeOver();
+  /**
+   * Takes over the site that was destroyed while it was connected, and checks that it pays again and has lost no
+   * settled payment. The audit checks the ledger's list of losses against the history, and makes way for the second
+   * ledger.
+   */
+  async #checkLosslessTakeover(): Promise<StepOutcome> {
+    const { getLedger, getView } = this.#dependencies;
+    const result = await getLedger().drill.takeOver();
     const haveBothPaid = await this.#waitForMorePayments(1);
-    return haveBothPaid ? { state: 'pass', detail: { type: 'takeover', result } } : FAILED_BY_STALL;
+
+    const auditOutcome = await this.#checkAudit();
+    if (auditOutcome.state === 'fail') return auditOutcome;
+
+    // A payer may repeat a lost payment at the new site, so the audit's list can be shorter than the first list.
+    const auditedLostCount = getView().closedSession?.drill?.result?.lostCount ?? 0;
+    if (result.lostCount > 0 || auditedLostCount > 0) return FAILED_BY_LOSS;
+    if (!haveBothPaid) return FAILED_BY_STALL;
+    return auditOutcome.state === 'pass'
+      ? { state: 'pass', detail: { type: 'takeover', result } }
+      : auditOutcome;
+  }
+
+  /**
+   * On the second ledger, destroys a site that has paid behind a cut, takes it over, and checks that it pays again. The
+   * step is inconclusive if no payment is lost, because it has then not shown the price of the cut.
+   */
+  async #checkCutOffDrill(): Promise<StepOutcome> {
+    const { getLedger, getView } = this.#dependencies;
+    const hasNewLedger = await this.#waitFor(
+      () => getView().drill === null && getView().books?.isClosed === false,
+    );
+    if (!hasNewLedger) return this.#reportError('the second ledger has not started in time');
+
+    const arePaying = await this.#waitForMorePayments(1);
+    if (!arePaying) return FAILED_BY_STALL;
+
+    const lossOutcome = await this.#checkSiteLoss('destroyed');
+    if (lossOutcome.state !== 'pass') return lossOutcome;
+
+    const result = await getLedger().drill.takeOver();
+    const haveBothPaid = await this.#waitForMorePayments(1);
+    if (!haveBothPaid) return FAILED_BY_STALL;
+    return { state: result.lostCount > 0 ? 'pass' : 'inconclusive', detail: { type: 'takeover', result } };
   }
 
   async #checkAudit(): Promise<StepOutcome> {
@@ -301,6 +368,15 @@ export class Tour {
   }
 
   /**
+   * Lets the audience watch this many payments of each site, and returns false if a site has stalled. A large cluster
+   * may settle fewer payments before the timeout. One more payment is then enough to show that no site has stalled.
+   */
+  async #waitWhileSitesPay(paymentCount: number): Promise<boolean> {
+    const hasSettledEnough = await this.#waitForMorePayments(paymentCount);
+    return hasSettledEnough || this.#waitForMorePayments(1);
+  }
+
+  /**
    * Waits until each site has settled this many further payments. Returns false after a timeout.
    *
    * @param sites The default is all sites of the ledger.
@@ -309,14 +385,14 @@ export class Tour {
     paymentCount: number,
     sites = this.#dependencies.getView().books?.sites ?? [],
   ): Promise<boolean> {
-    const { ledgerMonitor } = this.#dependencies;
+    const { monitor } = this.#dependencies.getLedger();
     const goals = sites.map(({ name }) => ({
       siteName: name,
-      targetCount: ledgerMonitor.getSettledCount(name) + paymentCount,
+      targetCount: monitor.getSettledCount(name) + paymentCount,
     }));
 
     const hasReachedGoals = (): boolean =>
-      goals.every(({ siteName, targetCount }) => ledgerMonitor.getSettledCount(siteName) >= targetCount);
+      goals.every(({ siteName, targetCount }) => monitor.getSettledCount(siteName) >= targetCount);
     return this.#waitFor(() => goals.length > 0 && hasReachedGoals());
   }
 

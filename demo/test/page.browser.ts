@@ -13,7 +13,7 @@ import { RoomRefusal } from '../server/server.ts';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { listAccessibilityProblems, listLayoutProblems, PHONE, SCREENS } from './layout.ts';
 import { AUDITED, createTourEvent, OUTAGE, SITE_LOST, SPLIT, STEADY, TAKEN_OVER } from './scenes.ts';
-import { StagedRoom } from './staged-room.ts';
+import { STAGED_PACK_FILES, StagedRoom } from './staged-room.ts';
 
 const TIMEOUT_MS = 60_000;
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE };
@@ -84,6 +84,32 @@ describe('the page of the control room', { skip: NO_CHROMIUM }, () => {
         }
       }
       assert.deepEqual(problems, []);
+    });
+
+    it(`offers the pack of each of the tour's ledgers on every screen: ${language}`, async () => {
+      const { evidenceButton, closeButton } = TEXTS_BY_LANGUAGE[language];
+      const page = await show(await context.newPage(), AUDITED, `lang=${language}`);
+      const dialog = page.getByRole('dialog', { name: evidenceButton });
+      await press(page, evidenceButton);
+      await dialog.waitFor();
+      assert.deepEqual(await listAccessibilityProblems(page), []);
+
+      for (const screen of SCREENS) {
+        await page.setViewportSize(screen);
+        await screenshot(page, `evidence-${screen.width}-${language}`);
+        assert.ok(await dialog.evaluate((element) => element.getBoundingClientRect().right <= innerWidth));
+
+        const fileNames: string[] = [];
+        for (const link of await dialog.getByRole('link').all()) {
+          const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
+          assert.equal(await download.failure(), null);
+          fileNames.push(download.suggestedFilename());
+        }
+        assert.deepEqual(fileNames, STAGED_PACK_FILES);
+      }
+
+      await dialog.getByRole('button', { name: closeButton }).click();
+      await dialog.waitFor({ state: 'detached' });
     });
 
     for (const screen of SCREENS) {
@@ -284,7 +310,7 @@ describe('the page of the control room', { skip: NO_CHROMIUM }, () => {
     await click(texts.drillView.listButton);
     await page.getByRole('dialog').getByRole('button').click();
 
-    room.apply(createTourEvent('steady', 'running'));
+    room.apply(createTourEvent('cutP2p', 'running'));
     await page.locator('.tour').waitFor();
     await pressNewCommandButtons('.header');
     return sentCommands;

@@ -64,7 +64,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await screenshot(page, 'story');
   });
 
-  // `DEMO=compose` and `TOUR=1` play it. It takes four minutes, and `npm run demo -- --once` has the same steps.
+  // `DEMO=compose` and `TOUR=1` play it. It takes minutes, and `npm run demo -- --once` has the same steps.
   step(
     'plays the tour, and stops a second one',
     async () => {
@@ -77,7 +77,9 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
         await screenshot(page, `tour-${at + 1}`);
         await checkAllLayouts(page);
       }
-      await page.getByText('12 of 12 hypotheses confirmed').waitFor(BUDGET);
+      await page
+        .getByText(`${TOUR_STEPS.length} of ${TOUR_STEPS.length} hypotheses confirmed`)
+        .waitFor(BUDGET);
       console.log(`the tour took ${seconds(performance.now() - startedAt)} s`);
       // A new ledger has started, but the page still shows what the audience has seen.
       await page.getByRole('button', { name: 'Destroy the north', disabled: false }).waitFor(BUDGET);
@@ -87,7 +89,17 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       const settledCount = await page.locator('[data-measure="settled"] b').innerText();
       await page.locator('.tour').getByText(`${settledCount} settled payments`).waitFor(BUDGET);
       await screenshot(page, 'tour-end');
-      assert.match(await evidence(page), /control-room.*pass/i);
+
+      await page.getByRole('button', { name: 'Evidence' }).click();
+      const packList = page.getByRole('dialog', { name: 'Evidence' });
+      for (const [name, lostCount] of [
+        ['Ledger 1: north destroyed while connected', 0],
+        ['Ledger 2: north cut off, then destroyed', await readMeasure(page, 'lost')],
+      ] as const) {
+        assert.match(await evidence(page, packList.getByRole('link', { name })), /control-room.*pass/i);
+        assert.match(readFromEvidence('results.json'), new RegExp(`settled payments lost: ${lostCount}"`));
+      }
+      await packList.getByRole('button', { name: 'Close' }).click();
       await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
       for (const name of ['Start the tour', 'Stop the tour'])
         await page.getByRole('button', { name }).click();
@@ -502,12 +514,12 @@ async function recordMoney(page: Page): Promise<void> {
     }).observe(document.body, { subtree: true, childList: true, characterData: true });`);
 }
 
-/** @returns what `verify` says about the pack that the button downloads */
-async function evidence(page: Page): Promise<string> {
-  const [download] = await Promise.all([
-    page.waitForEvent('download', BUDGET),
-    page.getByRole('button', { name: 'Evidence' }).click(),
-  ]);
+/** @returns what `verify` says about the pack that the button or link downloads */
+async function evidence(
+  page: Page,
+  control: Locator = page.getByRole('button', { name: 'Evidence' }),
+): Promise<string> {
+  const [download] = await Promise.all([page.waitForEvent('download', BUDGET), control.click()]);
   const verify = (...more: string[]) =>
     spawnSync(process.execPath, [LAB, 'verify', EVIDENCE_FILE, ...more], { encoding: 'utf8' });
   await download.saveAs(EVIDENCE_FILE);

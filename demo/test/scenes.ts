@@ -13,7 +13,7 @@ import type {
   TourStep,
   TourStepName,
 } from '../room/model.ts';
-import { createClusterEvents } from './staged-room.ts';
+import { createClusterEvents, STAGED_PACK_FILES } from './staged-room.ts';
 
 const at = Date.now();
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
@@ -25,8 +25,10 @@ const TAKEOVER: TakeoverResult = {
   lostAmount: 12_345_678,
   firstLostPayments: [{ id: 'north.1.1', ...PAYMENT }],
 };
+const LOSSLESS_TAKEOVER: TakeoverResult = { ...TAKEOVER, lostCount: 0, lostAmount: 0, firstLostPayments: [] };
 const STEP_DETAILS: Partial<Record<TourStepName, StepDetail>> = {
-  takeOver: { type: 'takeover', result: TAKEOVER },
+  takeOver: { type: 'takeover', result: LOSSLESS_TAKEOVER },
+  destroyCutOff: { type: 'takeover', result: TAKEOVER },
   audit: { type: 'audited', transfers: 16_027 },
 };
 
@@ -86,12 +88,22 @@ export const TAKEN_OVER: readonly RoomEvent[] = [
   createDrillEvent({ how: 'isolated', stage: 'taken-over', result: TAKEOVER }),
 ];
 
-/** The tour has ended with its audit, and a new ledger has started. */
+/** The tour has audited both of its ledgers, and a new ledger has started. */
 export const AUDITED: readonly RoomEvent[] = [
-  ...TAKEN_OVER,
+  ...SITE_LOST,
+  createTourEvent('takeOver', 'running'),
+  createDrillEvent({ how: 'connected', stage: 'taken-over', result: LOSSLESS_TAKEOVER }),
+  {
+    type: 'session-audited',
+    at,
+    verdict: 'pass',
+    losses: LOSSLESS_TAKEOVER,
+    packFileName: STAGED_PACK_FILES[0],
+  },
+  createDrillEvent({ how: 'destroyed', stage: 'taken-over', result: TAKEOVER }),
   ...[1, 2, 3].map((id): RoomEvent => ({ type: 'ended', at, id })),
   createTourEvent('audit', 'running'),
-  { type: 'session-audited', at, verdict: 'pass', losses: TAKEOVER },
+  { type: 'session-audited', at, verdict: 'pass', losses: TAKEOVER, packFileName: STAGED_PACK_FILES[1] },
   createTourEvent('audit', 'pass', { isRunning: false }),
   { type: 'session-opening', at },
   { type: 'drill', at, drill: null },

@@ -8,6 +8,8 @@ import { EventFeed } from '../server/event-feed.ts';
 import { createRoomApp, listenOnFirstFreePort } from '../server/server.ts';
 import type { RoomServer } from '../server/server.ts';
 
+/** These files of this folder stand for the evidence packs of a tour. */
+export const STAGED_PACK_FILES = ['layout.ts', 'scenes.ts'] as const;
 /** The page counts as out of date unless the server sends something regularly. */
 const HEARTBEAT_INTERVAL_MS = 500;
 
@@ -37,7 +39,10 @@ export class StagedRoom {
       {
         pageFiles: await buildPage(),
         feed: this.#feed,
-        handlers: { execute, evidencePackPath: import.meta.filename },
+        handlers: {
+          execute,
+          evidencePackPaths: STAGED_PACK_FILES.map((name) => `${import.meta.dirname}/${name}`),
+        },
       },
       { token: randomUUID(), allowedHosts: [] },
     );
