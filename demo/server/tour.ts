@@ -31,7 +31,7 @@ import { sleep, waitUntil } from './wait-helpers.ts';
 import type { SessionResult } from './session-runner.ts';
 import type { DemoPayer } from './demo-payer.ts';
 
-export interface TourLedger {
+interface TourLedger {
   readonly monitor: Pick<LedgerMonitor, 'getSettledCount' | 'startPauseMeasurement' | 'runCheckers'>;
   readonly payer: Pick<DemoPayer, 'isBusy' | 'spend'>;
   readonly drill: Pick<DrillController, 'loseSite' | 'takeOver'>;

@@ -70,7 +70,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     async () => {
       await page.getByRole('button', { name: 'Start the tour' }).click();
       const startedAt = performance.now();
-      await page.getByRole('button', { name: 'Cut between sites', disabled: true }).waitFor(BUDGET);
+      await page.getByRole('button', { name: 'Evidence', disabled: true }).waitFor(BUDGET);
       for (const at of TOUR_STEPS.keys()) {
         await page.locator('.tour-step:is(.is-pass, .is-fail, .is-inconclusive)').nth(at).waitFor(BUDGET);
         console.log((await page.locator('.tour-text h2').innerText()).replace('\n', ' '));
