@@ -6,7 +6,7 @@
  * a late payment as a `failed` write. All lengths are in pixels.
  */
 import type { FaultView, TrafficSecond } from '../room/model.ts';
-import { getShownFigures } from '../room/reducer.ts';
+import { getShownFigures, listChartFaults } from '../room/reducer.ts';
 import { usePage } from './page-context.ts';
 import { useSize } from './use-size.ts';
 
@@ -87,7 +87,7 @@ export function TrafficChart() {
           aria-label={texts.describeChart(formattedSettledCount, formattedLateCount)}
         >
           <FaultBands
-            faults={view.faults}
+            faults={listChartFaults(view)}
             currentSecond={currentSecond}
             toX={toX}
             width={width}

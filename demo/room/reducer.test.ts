@@ -8,6 +8,7 @@ import {
   createEmptyRoomView,
   getShownFigures,
   listActiveFaults,
+  listChartFaults,
   MAX_LOG_LINES,
   reduceRoom,
   MAX_TRAFFIC_SECONDS,
@@ -174,6 +175,19 @@ describe('the control room', () => {
 
     expect(getShownFigures(audited).traffic).toEqual([{ second: 1, acknowledged: 1, failed: 0 }]);
     expect(getShownFigures(afterFault).traffic).toEqual([{ second: 3, acknowledged: 1, failed: 0 }]);
+  });
+
+  it("leaves the faults of an earlier ledger out of the next ledger's chart", () => {
+    const room = after(0, [
+      { type: 'begun', at: 1000, fault: fault(1) },
+      { type: 'ended', at: 2000, id: 1 },
+      { type: 'session-opening', at: 3000 },
+      write(4000),
+      { type: 'begun', at: 5000, fault: fault(2) },
+      { type: 'ended', at: 6000, id: 2 },
+      { type: 'begun', at: 7000, fault: fault(3) },
+    ]);
+    expect(listChartFaults(room).map(({ id }) => id)).toEqual([2, 3]);
   });
 
   it("shows the audit's list of lost payments for an audited session", () => {

@@ -140,6 +140,12 @@ export function getShownFigures(room: RoomView): SessionFigures {
   return room.closedSession ?? room;
 }
 
+/** Lists the faults that belong in the chart, which are those that have not ended before its first second. */
+export function listChartFaults(room: RoomView): readonly FaultView[] {
+  const firstSecond = getShownFigures(room).traffic[0]?.second ?? Infinity;
+  return room.faults.filter(({ until }) => until === null || toEpochSeconds(until) >= firstSecond);
+}
+
 /** Removes the results of a finished tour and of an audited session, which must not be mistaken for what follows. */
 function clearOldResults(room: RoomView): RoomView {
   const tour = room.tour?.running === true ? room.tour : null;
