@@ -64,7 +64,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await screenshot(page, 'story');
   });
 
-  // `DEMO=compose` and `TOUR=1` play it. It takes minutes, and `npm run demo -- --once` has the same steps.
+  // `DEMO=compose` and `TOUR=1` play it. It takes four minutes, and `npm run demo -- --once` has the same steps.
   step(
     'plays the tour, and stops a second one',
     async () => {
