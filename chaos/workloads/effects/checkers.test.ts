@@ -5,11 +5,11 @@ import type { CommittedWrite, EffectType } from '../../core/wire-protocol.ts';
 import { formatSequence, renderSequence } from '../../report/sequence-diagram.ts';
 import { volume } from '../../test/support/volume.ts';
 import { attributeEffects } from './attribution.ts';
-import { EFFECT_CHECKS } from './checkers.ts';
+import { EFFECT_CHECKS, listUncomparedEffects } from './checkers.ts';
 import { listCourses } from './courses.ts';
 import { EFFECT_EVENTS } from './history.ts';
 import { TrafficLog } from './traffic-log.ts';
-import { learnUsualEffects } from './usual-effects.ts';
+import { learnUsualEffects, listIrregularRoutes } from './usual-effects.ts';
 
 /** The effects of a model shop. Only `{email}` is a strong word, and the ids of orders and products coincide. */
 const STEPS = {
@@ -262,6 +262,28 @@ it('draws the request beside the usual one, and treats its names as text', () =>
   ]);
   const page = renderSequence({ ...sequence, actual: [{ from: '<a>', to: 'db', label: '<script>' }] });
   expect(JSON.stringify(page)).not.toMatch(/<a>|<script>/);
+});
+
+it.each([
+  [30, []],
+  [31, ['the effects of [POST /import], which vary too much even without a fault']],
+])('says whether it has compared a route with %i different sets of effects', (setCount, omissions) => {
+  const log = new TrafficLog();
+  const write = { effect: 'insert', name: 'INSERT', fingerprint: '', words: [], returnedWords: [] } as const;
+  for (let rowCount = 1; rowCount <= setCount; rowCount += 1) {
+    const startedAt = 100 * rowCount;
+    const request = log.addRequest({ route: 'POST /import', to: 'api', isWrite: true, words: [], startedAt });
+    const rows = Array.from({ length: rowCount }, () => write);
+    log.addCommit(rows, { from: 'api', to: 'db', at: startedAt + 1, isResponseLost: false });
+    Object.assign(request, { status: 201, isAccepted: true, endedAt: startedAt + 2 });
+  }
+
+  const irregularRoutes = listIrregularRoutes(learnUsualEffects(attributeEffects(log), FAULT_AT));
+
+  const comparison = { requestCount: 0, isCut: false, backgroundEffects: [], irregularRoutes };
+  expect(listUncomparedEffects({ ...EFFECT_EVENTS.comparison.createOp(comparison), time: 0 })).toEqual(
+    omissions,
+  );
 });
 
 describe('inserts that belong to no request', () => {
