@@ -7,6 +7,7 @@ import { Secrets } from '../../core/util/secrets.ts';
 import type { Time } from '../../core/util/time.ts';
 import { SilenceWatch } from '../../core/util/waits.ts';
 import { CustomClients } from './clients.ts';
+import type { CustomWorkload } from './clients.ts';
 
 const RUN_ID = '20270108-222700-2b27';
 const MINUTE_MS = 60_000;
@@ -78,6 +79,19 @@ it('lets all clients call at the same moment once a second', async () => {
   expect(bursts.length).toBeGreaterThanOrEqual(8);
 });
 
+it('makes each call once before it makes any again, in changing orders', async () => {
+  const calls = [...'abcdefghij'];
+  const { clients, history } = createClients({ durationMs: 10, works: true }, {}, { clients: 3, calls });
+  const names: string[] = [];
+  history.addListener(({ type, f }) => type === 'invoke' && names.push(f.replace('command.', '')));
+
+  await settle(clients.start());
+
+  const rounds = [0, 10, 20].map((start) => names.slice(start, start + 10));
+  expect(rounds.map((round) => round.toSorted())).toEqual([calls, calls, calls]);
+  expect(new Set(rounds.map(String)).size).toBe(3);
+});
+
 it("gives its calls ids that stay readable if a service has the project's name in its settings", async () => {
   const { clients, history } = createClients({ durationMs: 1_000, works: true });
   const secrets = new Secrets();
@@ -94,7 +108,7 @@ it("gives its calls ids that stay readable if a service has the project's name i
 function createClients(
   call: { readonly durationMs: number; readonly works: boolean },
   claims: RunClaims = {},
-  pace = { clients: 1, everyMs: 0 },
+  pace: Partial<CustomWorkload> = {},
 ) {
   const history = new History(null);
   history.useClock(VIRTUAL_TIME);
@@ -104,7 +118,7 @@ function createClients(
   };
 
   const clients = new CustomClients(context, [], {
-    workloads: [{ name: 'command', ...pace, calls: ['run'], hasItems: false }],
+    workloads: [{ name: 'command', clients: 1, everyMs: 0, calls: ['run'], hasItems: false, ...pace }],
     checkNames: [],
     claims,
     successLimitMs: 30_000,

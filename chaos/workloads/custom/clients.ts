@@ -15,6 +15,7 @@ import { LimitExceededError, NotSteadyError } from '../../core/run-context.ts';
 import type { RunContext } from '../../core/run-context.ts';
 import { getErrorMessage } from '../../core/util/error-message.ts';
 import { pollUntilNoProblem } from '../../core/util/poll.ts';
+import { toShuffled } from '../../core/util/random.ts';
 import { announceWait } from '../../core/util/waits.ts';
 import type { WorkloadClients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
@@ -131,6 +132,8 @@ export class CustomClients implements WorkloadClients {
   readonly #clientLoops: Promise<void>[] = [];
   /** The format of each workload's latest list. See `detectListFormat`. */
   readonly #listFormatByWorkload = new Map<string, 'ids' | 'flags' | undefined>();
+  /** For each workload, the functions that its clients have not called in the current round. */
+  readonly #dueFunctionsByWorkload = new Map<string, string[]>();
   #activeFaultCount = 0;
   /** When a fault was last healed, or 0 before the first fault. */
   #lastHealedAt = 0;
@@ -321,10 +324,7 @@ export class CustomClients implements WorkloadClients {
     });
   }
 
-  /**
-   * Calls randomly chosen functions of the workload, one at a time, until the clients are stopped or the client is no
-   * longer needed.
-   */
+  /** Calls the workload's functions, one at a time, until the clients are stopped or this one is no longer needed. */
   async #runClient(workload: CustomWorkload, clientIndex: number, isNeeded = () => true): Promise<void> {
     const { time, random } = this.#context;
     const { signal } = this.#stopController;
@@ -332,14 +332,20 @@ export class CustomClients implements WorkloadClients {
     // A random initial delay keeps the clients from running in lockstep.
     await time.wait(workload.everyMs * random(), signal);
     while (!signal.aborted && isNeeded()) {
-      const functionName = workload.calls[Math.floor(random() * workload.calls.length)] ?? '';
-      await this.#performCall(workload, functionName, clientIndex);
+      await this.#performCall(workload, this.#takeNextFunction(workload), clientIndex);
 
       const jitterFactor = 0.5 + random();
       const burstIntervalMs = Math.max(MIN_BURST_INTERVAL_MS, PAUSES_PER_BURST * workload.everyMs);
       const untilBurstMs = burstIntervalMs - (time.now() % burstIntervalMs);
       await time.wait(Math.min(workload.everyMs * jitterFactor, untilBurstMs), signal);
     }
+  }
+
+  /** A recovery needs a success of every function. With independent picks, 15 functions would take 50 calls. */
+  #takeNextFunction({ name, calls }: CustomWorkload): string {
+    const dueFunctions = this.#dueFunctionsByWorkload.getOrInsert(name, []);
+    if (dueFunctions.length === 0) dueFunctions.push(...toShuffled(calls, this.#context.random));
+    return dueFunctions.pop() ?? '';
   }
 
   /** Calls one function of a workload, and records the call in the history. */

@@ -25,8 +25,8 @@ export interface Extensions {
 export type Setup = (context: Omit<Context, 'setup'>) => unknown;
 
 /**
- * Defines what the clients do during a run. Each client uses one node, and makes one call at a time. It picks each call
- * at random, using the run's seed.
+ * Defines what the clients do during a run. Each client uses one node, and makes one call at a time. Together, the
+ * clients go through all calls again and again, in orders that the run's seed decides.
  *
  * The lab records one of three outcomes for each call:
  *
