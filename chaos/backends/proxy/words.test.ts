@@ -17,5 +17,10 @@ it('takes a short number for a weak word, also within a longer one', () => {
 });
 
 it('ignores dates and times', () => {
-  expect(hashWords(["'2027-01-09 14:50:08.123456+00:00'", '2027-01-09T14:50:08Z', '14:50:08'])).toEqual([]);
+  const times = ["'2027-01-09 14:50:08.123456+00:00'", '2027-01-09T14:50:08Z', '14:50:08', '1799506208'];
+  expect(hashWords(times)).toEqual([]);
+});
+
+it.each(['1799506208123', '1799506208.123', 'user-1799506208'])('takes the time in %s for an id', (id) => {
+  expect(listShared(`{"id":"${id}"}`, id).some((word) => word > 0)).toBe(true);
 });

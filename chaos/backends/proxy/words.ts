@@ -9,9 +9,18 @@ import { crc32 } from 'node:zlib';
 import type { ObservedWrite } from '../../core/link.ts';
 import type { CommittedWrite } from '../../core/wire-protocol.ts';
 
-/** Matches a date or a time, which unrelated requests share, or an escape of a URL or of JSON. */
-const NOISE_PATTERN =
-  /\d{4}-\d\d-\d\d(?:[T ]\d\d:[\d:.]+(?:Z|[+-][\d:]+)?)?(?![\w-])|\d\d:\d\d:[\d.]+|%[\da-f]{2}|\\[nrt]/gi;
+/** Matches what unrelated requests share: a date, a time, the seconds since 1970, or an escape of a URL or of JSON. */
+const NOISE_PATTERN = RegExp(
+  [
+    /\d{4}-\d\d-\d\d(?:[T ]\d\d:[\d:.]+(?:Z|[+-][\d:]+)?)?(?![\w-])/,
+    /\d\d:\d\d:[\d.]+/,
+    /(?<![\w.-])(?:1[7-9]|2\d)\d{8}(?![\w-]|\.\d)/,
+    /%[\da-f]{2}|\\[nrt]/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'gi',
+);
 const WORD_PATTERN = /[\p{L}\d]+(?:[-_.][\p{L}\d]+)*/gu;
 const UUID_PATTERN = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 /** Two unrelated values are unlikely to have such a word: a long one, a long number, or letters with digits. */

@@ -4,7 +4,8 @@
  *
  * - Words. An effect has values that come from its request, or from an earlier effect of that request, such as the id
  *   that a database has returned.
- * - Time. Some kinds of effect occur only while their sender handles a request. If only one is open, it is the cause.
+ * - Time. Some kinds of effect occur only while their sender handles a request. If only one is open, or only one whose
+ *   route is known to cause that kind, it is the cause.
  */
 import { maskRoute } from '../../core/util/plain-words.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
@@ -40,6 +41,8 @@ interface KindFacts {
   readonly effectCount: number;
   /** Whether the kind occurs while its sender handles a request, and not later in a worker. */
   readonly isImmediate: boolean;
+  /** Whether the kind is an update that differs only in times, so that the next one makes up for a missing one. */
+  readonly isRefresh: boolean;
 }
 
 interface Match {
@@ -64,7 +67,9 @@ export function attributeEffects(log: Pick<TrafficLog, 'requests' | 'effects'>):
 
   // The first pass shows which routes cause each kind, and that decides the doubtful cases of the second.
   const draft = new Attributor(log.requests, factsByKind, null).attribute(effects);
-  return new Attributor(log.requests, factsByKind, listRoutesByKind(draft.traces)).attribute(effects);
+  return new Attributor(log.requests, factsByKind, listRoutesByKind(draft.traces, factsByKind)).attribute(
+    effects,
+  );
 }
 
 class Attributor {
@@ -101,7 +106,8 @@ class Attributor {
       const siblingMatch = certainTraces.size === 1 ? matches.find((match) => match?.isCertain) : null;
 
       for (const [index, effect] of transaction.entries()) {
-        const match = siblingMatch ?? matches[index] ?? null;
+        const isRefresh = this.#factsByKind.get(effect.kind)?.isRefresh === true;
+        const match = isRefresh ? null : (siblingMatch ?? matches[index] ?? null);
         if (match === null) strays.push(effect);
         else this.#assign(effect, match);
       }
@@ -120,8 +126,8 @@ class Attributor {
 
     if (this.#factsByKind.get(effect.kind)?.isImmediate === true) {
       const isOpen = ({ request }: Trace): boolean => openRequests.includes(request);
-      const openMatch = this.#match(effect, words, isOpen) ?? this.#matchOnlyRequest(effect, openRequests);
-      if (this.#match(effect, strongWords, isOpen) !== null) return openMatch;
+      if (this.#match(effect, strongWords, isOpen) !== null) return this.#match(effect, words, isOpen);
+      const openMatch = this.#matchByTime(effect, words, openRequests);
 
       // A timer may be finishing a request that has failed.
       const failedMatch = this.#match(effect, words, (trace) => hasFailed(trace) && !isOpen(trace));
@@ -139,11 +145,25 @@ class Attributor {
     );
   }
 
-  /** A further effect of the same kind may belong to an earlier request. */
-  #matchOnlyRequest(effect: LoggedEffect, [request, otherRequest]: readonly LoggedRequest[]): Match | null {
-    const trace =
-      request === undefined || otherRequest !== undefined ? undefined : this.#tracesByRequest.get(request);
-    return trace === undefined ? null : { trace, isCertain: lacksKind(trace, effect) };
+  /** Weak words only choose the favourite among the open requests, because the ids of different tables coincide. */
+  #matchByTime(
+    effect: LoggedEffect,
+    words: readonly number[],
+    openRequests: readonly LoggedRequest[],
+  ): Match | null {
+    const routes = this.#routesByKind?.get(effect.kind);
+    const usualCauses = openRequests.filter(({ route }) => routes?.has(route) === true);
+    const requests = usualCauses.length > 0 ? usualCauses : openRequests;
+    const candidates = requests.flatMap((request) => this.#tracesByRequest.get(request) ?? []);
+    const wordMatch = this.#match(effect, words, (trace) => candidates.includes(trace));
+    const lacking = candidates.filter((candidate) => lacksKind(candidate, effect));
+
+    const isExpected = requests.length === 1 || usualCauses.length > 0;
+    const trace = wordMatch?.trace ?? (isExpected ? (lacking[0] ?? candidates[0]) : undefined);
+    if (trace === undefined) return null;
+    // Without a word, a further effect of the same kind may belong to an earlier request.
+    const isCertain = requests.length === 1 && (wordMatch !== null || lacking.length > 0);
+    return { trace, isCertain, others: lacking.filter((other) => other !== trace) };
   }
 
   /** Returns the words that may single out a request: the strong ones first, and then the rarest. */
@@ -199,9 +219,9 @@ class Attributor {
         isGenerated || (word > 0 && owners.length === 1) ? owner : [],
       );
     });
-    for (const other of new Set([...servedTraces, ...others])) {
-      if (other !== trace && other.request.route === trace.request.route)
-        other.effects.push({ effect, link: 'shared' });
+    const siblings = servedTraces.filter(({ request }) => request.route === trace.request.route);
+    for (const other of new Set([...siblings, ...others])) {
+      if (other !== trace) other.effects.push({ effect, link: 'shared' });
     }
 
     // The small numbers of a worker's own rows would be mistaken for the ids of other requests.
@@ -277,23 +297,37 @@ function collectKindFacts(
 
       const effectCount = sameEffects.length;
       const immediateCount = sameEffects.filter((effect) => immediateEffects.has(effect)).length;
-      return [
-        kind,
-        { countsByWord, effectCount, isImmediate: immediateCount >= MIN_IMMEDIATE_SHARE * effectCount },
-      ] as const;
+      const isImmediate = immediateCount >= MIN_IMMEDIATE_SHARE * effectCount;
+      const isRefresh =
+        sameEffects[0]?.effect === 'update' &&
+        effectCount >= MIN_CONSTANT_COUNT &&
+        countsByWord.size > 0 &&
+        countsByWord.values().every((count) => count === effectCount);
+      return [kind, { countsByWord, effectCount, isImmediate, isRefresh }] as const;
     },
   );
   return new Map(entries);
 }
 
-/** A route causes a kind if a good part of its successful requests has it. A fault may have hit the others. */
-function listRoutesByKind(traces: readonly Trace[]): ReadonlyMap<string, ReadonlySet<string>> {
+/**
+ * A route causes an immediate kind if it has certainly done so once. It causes a later kind if a good part of its
+ * successful requests has it. A fault may have hit the others.
+ */
+function listRoutesByKind(
+  traces: readonly Trace[],
+  factsByKind: ReadonlyMap<string, KindFacts>,
+): ReadonlyMap<string, ReadonlySet<string>> {
+  const isImmediate = (kind: string): boolean => factsByKind.get(kind)?.isImmediate === true;
+  const listKinds = ({ effects }: Trace): readonly string[] => [
+    ...new Set(
+      effects.flatMap(({ effect: { kind }, link }) => (link === 'certain' || !isImmediate(kind) ? kind : [])),
+    ),
+  ];
   const routesByKind = new Map<string, Set<string>>();
   const successfulTraces = traces.filter(({ request }) => request.status !== null && request.status < 400);
   for (const [route, sameTraces] of Map.groupBy(successfulTraces, ({ request }) => request.route)) {
-    const kinds = sameTraces.flatMap(({ effects }) => [...new Set(effects.map(({ effect }) => effect.kind))]);
-    for (const [kind, occurrences] of Map.groupBy(kinds, (name) => name)) {
-      if (4 * occurrences.length >= sameTraces.length)
+    for (const [kind, occurrences] of Map.groupBy(sameTraces.flatMap(listKinds), (name) => name)) {
+      if (isImmediate(kind) || 4 * occurrences.length >= sameTraces.length)
         routesByKind.getOrInsertComputed(kind, () => new Set()).add(route);
     }
   }

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { hashWords } from '../../backends/proxy/words.ts';
 import { CheckerSet } from '../../core/checker.ts';
+import { createSeededRandom, toShuffled } from '../../core/util/random.ts';
 import type { CommittedWrite, EffectType } from '../../core/wire-protocol.ts';
 import { formatSequence, renderSequence } from '../../report/sequence-diagram.ts';
 import { volume } from '../../test/support/volume.ts';
@@ -284,6 +285,62 @@ it.each([
   expect(listUncomparedEffects({ ...EFFECT_EVENTS.comparison.createOp(comparison), time: 0 })).toEqual(
     omissions,
   );
+});
+
+describe('two clients whose requests have only small numbers', () => {
+  /** The tables that each route writes, after it has refreshed a token. */
+  const ROUTES = { a: ['issue', 'comment'], b: ['label', 'comment'], c: ['team'], d: ['member', 'feed'] };
+
+  /** @param changeTables Returns what the request that the fault hits writes instead. */
+  function checkTracker(seed: number, changeTables = (tables: readonly string[]) => tables) {
+    const random = createSeededRandom(seed);
+    const pickNumber = (): string => String(Math.floor(60 * random()));
+    const log = new TrafficLog();
+    log.faults.push({ startedAt: FAULT_AT, endedAt: Infinity });
+
+    const freeAt = [0, 0];
+    for (let index = 0; index < 160; index += 1) {
+      const startedAt = Math.min(...freeAt);
+      const [route = '', usualTables = []] = toShuffled(Object.entries(ROUTES), random)[0] ?? [];
+      const words = hashWords([pickNumber()]);
+      const request = log.addRequest({ route, to: 'api', isWrite: true, words, startedAt });
+
+      let at = startedAt;
+      const tables = ['token', ...usualTables];
+      for (const name of index === 120 ? changeTables(tables) : tables) {
+        at += 10 + 80 * random();
+        const effect = name === 'token' ? 'update' : 'insert';
+        const values = name === 'token' ? ['7'] : [pickNumber(), pickNumber()];
+        const write = {
+          effect,
+          name,
+          fingerprint: `${at}`,
+          words: hashWords(values),
+          returnedWords: [],
+        } as const;
+        log.addCommit([write], { from: 'api', to: 'db', at, isResponseLost: false });
+      }
+      Object.assign(request, { status: 201, isAccepted: true, endedAt: at + 10 });
+      freeAt[freeAt.indexOf(startedAt)] = at + 10 + 300 * random();
+    }
+    return check(log).symptoms;
+  }
+  const SEEDS = Array.from({ length: 20 }, (_, seed) => seed);
+
+  it('cause no false finding', () => {
+    expect(SEEDS.flatMap((seed) => checkTracker(seed))).toEqual([]);
+  });
+
+  it('usually show a row that is missing', () => {
+    const findings = SEEDS.filter(
+      (seed) => checkTracker(seed, (tables) => tables.toSpliced(1, 1)).length > 0,
+    );
+    expect(findings.length).toBeGreaterThanOrEqual(15);
+  });
+
+  it('are not blamed for a refresh that the next request repeats', () => {
+    expect(SEEDS.flatMap((seed) => checkTracker(seed, (tables) => tables.slice(1)))).toEqual([]);
+  });
 });
 
 describe('inserts that belong to no request', () => {

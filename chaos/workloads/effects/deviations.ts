@@ -156,7 +156,10 @@ function findOmission(course: RequestCourse): Deviation | null {
     missing.every(
       (effect) => effect.isLater && ['update', 'remove'].includes(effect.effect) && !hasRun(effect),
     );
-  const doubt = findDoubt({ harmless, unseen, compensated, cursor });
+  const misattributed = course.effects.some(
+    ({ link, at }) => link === 'likely' && at <= (course.endedAt ?? Infinity),
+  );
+  const doubt = findDoubt({ harmless, unseen, compensated, cursor, misattributed });
   return { claim: 'nothing-dropped', symptom, doubt, usual, missing };
 }
 

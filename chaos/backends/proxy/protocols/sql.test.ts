@@ -41,6 +41,17 @@ it.each([
   expect(parseSql(text, 'mysql')).toMatchObject([{ name, effect }]);
 });
 
+it("gives an update the same form with and without the time of the row's change", () => {
+  const forms = [
+    'status = 1',
+    'updated_on = $1, status = 1',
+    'status = 1, "updatedAt" = $1',
+    'paid_at = $1',
+  ].map((assignments) => parseSql(`update a set ${assignments}`, 'postgresql')[0]?.form);
+
+  expect(forms).toEqual(['status', 'status', 'status', 'paid_at']);
+});
+
 it('splits statements only at a semicolon outside literals and comments', () => {
   const statements = parseSql("begin; select ';', $x$ ; $x$, E'\\';' -- ;\n from a;; commit;", 'postgresql');
 

@@ -101,6 +101,9 @@ const MAX_INCREMENT_TOKENS = 10;
 /** Matches the columns that are meant to count every attempt, so that a further increment is no mistake. */
 const BOOKKEEPING_COLUMN_PATTERN =
   /(?:^|_)(?:attempts?|retry|(?:re)?tries|version|revision|deliveries|fail\w*|errors?|views?|hits|ct)(?:_|$)/i;
+/** Matches the time of a row's last change. Rails and others leave that column out if its value stays the same. */
+const CHANGE_TIME_COLUMN_PATTERN =
+  /^(?:last_?|date_?)?(?:updated|modified|changed)_?(?:at|on|date|time|unix)?$/i;
 
 /** Splits a text at its semicolons, and describes each statement. */
 export function parseSql(text: string, dialect: SqlDialect): readonly SqlStatement[] {
@@ -345,7 +348,10 @@ function describeRowEffect(
 
   const columns = listAssignments(tokens);
   const isIncrement = columns.some(({ name, sign }) => sign !== '' && !BOOKKEEPING_COLUMN_PATTERN.test(name));
-  const form = columns.map(({ name, sign }) => `${name}${sign}`).join();
+  const form = columns
+    .filter(({ name }) => !CHANGE_TIME_COLUMN_PATTERN.test(name))
+    .map(({ name, sign }) => `${name}${sign}`)
+    .join();
   return { effect: isIncrement ? 'increment' : 'update', form };
 }
 
