@@ -6,6 +6,7 @@
  * A "steady" payment belongs to the test's background load, which is sent at a fixed rate.
  */
 import type { History } from 'aethel-chaos/plugin';
+import { PAYMENT_DELAY_GOAL_MS } from './availability.ts';
 import { toCallOutcome, PAY_CALL, type Payment, type Transfer } from './operations.ts';
 import type { LedgerProcess, PaymentResultWithReceipt } from './ledger-process.ts';
 
@@ -28,6 +29,8 @@ interface PendingPayment {
 // after a multiple of the average latency, but never before the minimum delay.
 const HEDGE_LATENCY_FACTOR = 3;
 const MIN_HEDGE_DELAY_MS = 300;
+/** On a busy machine, that multiple alone would exceed the pause that ./liveness-checker.ts allows. */
+const MAX_HEDGE_DELAY_MS = 2 * PAYMENT_DELAY_GOAL_MS;
 
 /** The initial estimate is high, because a process that has just started is slow. */
 const INITIAL_LATENCY_MS = 500;
@@ -136,7 +139,8 @@ export class Gateway {
    */
   async #sendWithHedging(firstProcess: LedgerProcess, batch: readonly PendingPayment[]): Promise<void> {
     const sentAt = performance.now();
-    const hedgeDelayMs = Math.max(MIN_HEDGE_DELAY_MS, HEDGE_LATENCY_FACTOR * this.#averageLatencyMs);
+    const usualDelayMs = HEDGE_LATENCY_FACTOR * this.#averageLatencyMs;
+    const hedgeDelayMs = Math.min(MAX_HEDGE_DELAY_MS, Math.max(MIN_HEDGE_DELAY_MS, usualDelayMs));
     const timeout = Promise.withResolvers<false>();
     const timer = setTimeout(() => timeout.resolve(false), hedgeDelayMs);
 
