@@ -99,15 +99,18 @@ class Attributor {
   attribute(effects: readonly LoggedEffect[]): Attribution {
     const strays: LoggedEffect[] = [];
     for (const transaction of Map.groupBy(effects, ({ commit }) => commit).values()) {
-      const matches = transaction.map((effect) => this.#findCause(effect));
+      const isRefresh = ({ kind }: LoggedEffect): boolean => this.#factsByKind.get(kind)?.isRefresh === true;
+      const kinds = [...new Set(transaction.flatMap((effect) => (isRefresh(effect) ? [] : effect.kind)))];
+      const matches = transaction.map((effect) =>
+        isRefresh(effect) ? null : this.#findCause(effect, kinds),
+      );
       const certainTraces = new Set(
         matches.flatMap((match) => (match?.isCertain === true ? match.trace : [])),
       );
       const siblingMatch = certainTraces.size === 1 ? matches.find((match) => match?.isCertain) : null;
 
       for (const [index, effect] of transaction.entries()) {
-        const isRefresh = this.#factsByKind.get(effect.kind)?.isRefresh === true;
-        const match = isRefresh ? null : (siblingMatch ?? matches[index] ?? null);
+        const match = isRefresh(effect) ? null : (siblingMatch ?? matches[index] ?? null);
         if (match === null) strays.push(effect);
         else this.#assign(effect, match);
       }
@@ -115,7 +118,8 @@ class Attributor {
     return { traces: [...this.#tracesByRequest.values()], strays };
   }
 
-  #findCause(effect: LoggedEffect): Match | null {
+  /** @param transactionKinds The kinds of all effects that were committed together with this one. */
+  #findCause(effect: LoggedEffect, transactionKinds: readonly string[]): Match | null {
     const openRequests = this.#openRequests.listAt(effect.at);
     const routes = this.#routesByKind?.get(effect.kind);
     const hasFailed = ({ request }: Trace): boolean => !request.isAccepted;
@@ -127,7 +131,7 @@ class Attributor {
     if (this.#factsByKind.get(effect.kind)?.isImmediate === true) {
       const isOpen = ({ request }: Trace): boolean => openRequests.includes(request);
       if (this.#match(effect, strongWords, isOpen) !== null) return this.#match(effect, words, isOpen);
-      const openMatch = this.#matchByTime(effect, words, openRequests);
+      const openMatch = this.#matchByTime(effect, transactionKinds, openRequests);
 
       // A timer may be finishing a request that has failed.
       const failedMatch = this.#match(effect, words, (trace) => hasFailed(trace) && !isOpen(trace));
@@ -148,11 +152,13 @@ class Attributor {
   /** Weak words only choose the favourite among the open requests, because the ids of different tables coincide. */
   #matchByTime(
     effect: LoggedEffect,
-    words: readonly number[],
+    transactionKinds: readonly string[],
     openRequests: readonly LoggedRequest[],
   ): Match | null {
-    const routes = this.#routesByKind?.get(effect.kind);
-    const usualCauses = openRequests.filter(({ route }) => routes?.has(route) === true);
+    const words = this.#listTellingWords(effect);
+    const usualCauses = openRequests.filter(({ route }) =>
+      transactionKinds.every((kind) => this.#routesByKind?.get(kind)?.has(route) === true),
+    );
     const requests = usualCauses.length > 0 ? usualCauses : openRequests;
     const candidates = requests.flatMap((request) => this.#tracesByRequest.get(request) ?? []);
     const wordMatch = this.#match(effect, words, (trace) => candidates.includes(trace));

@@ -343,6 +343,33 @@ describe('two clients whose requests have only small numbers', () => {
   });
 });
 
+it('gives a transaction to one of two open requests only if its route is known for all of its writes', () => {
+  const log = new TrafficLog();
+  const addRequest = (route: string, startedAt: number): void => {
+    const request = log.addRequest({ route, to: 'api', isWrite: true, words: [], startedAt });
+    Object.assign(request, { status: 201, isAccepted: true, endedAt: startedAt + 50 });
+  };
+  const commit = (names: readonly string[], at: number): void => {
+    const write = { effect: 'insert', fingerprint: '', words: [], returnedWords: [] } as const;
+    const writes = names.map((name) => ({ ...write, name }));
+    log.addCommit(writes, { from: 'api', to: 'db', at, isResponseLost: false });
+  };
+  addRequest('assign', 0);
+  commit(['assignee', 'comment'], 10);
+  addRequest('assign', 100);
+  addRequest('label', 101);
+  commit(['label', 'comment'], 110);
+  commit(['assignee', 'comment'], 120);
+
+  const { traces } = attributeEffects(log);
+
+  expect(traces.map(({ effects }) => effects.map(({ effect }) => effect.at))).toEqual([
+    [10, 10],
+    [120, 120],
+    [],
+  ]);
+});
+
 describe('inserts that belong to no request', () => {
   /** A letter is the content of an insert, and `!` marks a lost response. */
   function checkInserts(steps: string) {
