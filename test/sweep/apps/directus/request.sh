@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The request with which both scripts of this folder reproduce their bugs. See ../reproduction.sh.
+# The request with which the scripts of this folder reproduce their bugs. See ../reproduction.sh.
 
 send_request() {
   run_curl "$1" --header 'authorization: Bearer example-token' --json '{ "title": "a" }' \

@@ -14,6 +14,7 @@ send POST "$ISSUES/$(create_issue)/comments" '{"body":"example"}' >/dev/null
 run_sql 'drop trigger hang_up on action'
 
 # In Gitea, the type 6 stands for a new issue, and 10 for a comment.
-expect_damage 'issues without an activity' 'select (select count(*) from issue) - count(*) from action where op_type = 6'
+expect_damage 'issues without an activity' \
+  'select (select count(*) from issue) - count(*) from action where op_type = 6'
 expect_damage 'comments without an activity' \
   'select (select count(*) from comment) - count(*) from action where op_type = 10'
