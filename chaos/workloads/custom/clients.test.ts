@@ -80,7 +80,7 @@ it('lets all clients call at the same moment once a second', async () => {
 });
 
 it('makes each call once before it makes any again, in changing orders', async () => {
-  const calls = [...'abcdefghij'];
+  const calls = Array.from('abcdefghij');
   const { clients, history } = createClients({ durationMs: 10, works: true }, {}, { clients: 3, calls });
   const names: string[] = [];
   history.addListener(({ type, f }) => type === 'invoke' && names.push(f.replace('command.', '')));

@@ -5,7 +5,7 @@
  * - Words. An effect has values that come from its request, or from an earlier effect of that request, such as the id
  *   that a database has returned.
  * - Time. Some kinds of effect occur only while their sender handles a request. If only one is open, or only one whose
- *   route is known to cause that kind, it is the cause.
+ *   route is known to cause the whole transaction, it is the cause.
  */
 import { maskRoute } from '../../core/util/plain-words.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
