@@ -131,7 +131,7 @@ class Attributor {
     if (this.#factsByKind.get(effect.kind)?.isImmediate === true) {
       const isOpen = ({ request }: Trace): boolean => openRequests.includes(request);
       if (this.#match(effect, strongWords, isOpen) !== null) return this.#match(effect, words, isOpen);
-      const openMatch = this.#matchByTime(effect, transactionKinds, openRequests);
+      const openMatch = this.#matchByTime(effect, words, transactionKinds, openRequests);
 
       // A timer may be finishing a request that has failed.
       const failedMatch = this.#match(effect, words, (trace) => hasFailed(trace) && !isOpen(trace));
@@ -152,10 +152,10 @@ class Attributor {
   /** Weak words only choose the favourite among the open requests, because the ids of different tables coincide. */
   #matchByTime(
     effect: LoggedEffect,
+    words: readonly number[],
     transactionKinds: readonly string[],
     openRequests: readonly LoggedRequest[],
   ): Match | null {
-    const words = this.#listTellingWords(effect);
     const usualCauses = openRequests.filter(({ route }) =>
       transactionKinds.every((kind) => this.#routesByKind?.get(kind)?.has(route) === true),
     );

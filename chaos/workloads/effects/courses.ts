@@ -27,8 +27,7 @@ export function listCourses(
   const traces = shareEffectsOfRetries(attribution.traces);
   const builder = new CourseBuilder(log, attribution, learned, waitedMs);
   const isDisturbed = ({ request, effects }: Trace): boolean => {
-    const lastEffectAt = effects.findLast(({ link }) => link !== 'shared')?.effect.at ?? 0;
-    const endedAt = Math.max(request.endedAt + learned.settlingMs, lastEffectAt);
+    const endedAt = Math.max(request.endedAt + learned.settlingMs, getLastOwnEffectAt(effects));
     return log.faults.some((fault) => overlaps(fault, request.startedAt - AFTERMATH_MS, endedAt));
   };
 
@@ -110,7 +109,7 @@ class CourseBuilder {
     const { route, to, startedAt, endedAt, status, isAccepted } = request;
     const usual = coursesByRoute.get(route) ?? [];
     // A timer may still be finishing a request that has failed.
-    const activeUntil = Math.max(endedAt, effects.findLast(({ link }) => link !== 'shared')?.effect.at ?? 0);
+    const activeUntil = Math.max(endedAt, getLastOwnEffectAt(effects));
     const unseenEffects = usual
       .flatMap((course) => course.effects)
       .filter(({ kind, to: service, isLater }) => {
@@ -174,6 +173,10 @@ class CourseBuilder {
   #getId(hash: string): number {
     return this.#idsByHash.getOrInsert(hash, this.#idsByHash.size);
   }
+}
+
+function getLastOwnEffectAt(effects: readonly AttributedEffect[]): number {
+  return effects.findLast(({ link }) => link !== 'shared')?.effect.at ?? 0;
 }
 
 /** Lists the effects that a request has more often than usual, unless a strong word shows that all are its own. */
